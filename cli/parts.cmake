@@ -123,7 +123,7 @@ endif()
 
 set(http_needs MICROHTTPD GNUTLS)
 set(s3_needs ${http_needs} EXPAT CURL)
-set(s3_sources gateways/http/*.c gateways/s3/*.c gateways/s3/*/*.c term/libcurl.c)
+set(s3_sources gateways/http/*.c gateways/stop/*.c gateways/s3/*.c gateways/s3/*/*.c term/libcurl.c)
 
 shoal_part(MOUNT "the mount" LINUX_ONLY COMMANDS mount NEEDS FUSE SOURCES gateways/mount/*.c)
 shoal_part(JOBS "jobs" LINUX_ONLY COMMANDS run job agent SOURCES jobs/*.c)
@@ -132,7 +132,7 @@ shoal_part(S3 "the S3 gateway" COMMANDS s3 key sse_key notifications serve NEEDS
 shoal_part(WEB "the dashboard" COMMANDS web share NEEDS ${s3_needs} ARCHIVE CHART_JS
            SOURCES gateways/web/*.c ${s3_sources} jobs/*.c)
 shoal_part(ETCD "the etcd gateway" LINUX_ONLY COMMANDS etcd NEEDS ${http_needs} NGHTTP2 PROTOBUF_C PROTOC_C
-           SOURCES gateways/etcd/*.c gateways/grpc/*.c gateways/http/*.c)
+           SOURCES gateways/etcd/*.c gateways/grpc/*.c gateways/http/*.c gateways/stop/*.c)
 shoal_part(DNS "the DNS gateway" LINUX_ONLY COMMANDS dns NEEDS ${http_needs} LDNS SOURCES gateways/dns/*.c gateways/http/*.c)
 if("S3" IN_LIST present_parts)
   set(SHOAL_WITH_HTTP ON) # for `shoal serve check`

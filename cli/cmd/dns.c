@@ -45,7 +45,8 @@ static int dns_run(struct cli_args *args) {
     }
 
     /* The gateway responds while its node is down, but a data directory that does not exist is a mistake. */
-    const struct cli_connect_params params = {.no_thread = true, .lazy = args->remote || access(args->dir, F_OK) == 0};
+    const struct cli_connect_params params = {
+        .no_thread = true, .any_node = true, .lazy = args->remote || access(args->dir, F_OK) == 0};
     int exit_code = cli_connect(args, &params, -1, &shoal);
     if (exit_code == CLI_DONE) {
         exit_code = dns_gateway_run(shoal, &o);

@@ -218,7 +218,8 @@ static int mount_run(struct cli_args *args) {
     if (c.waits) {
         TRY(cli_await_swarm(args, &params->shoal));
     } else {
-        TRY(cli_connect(args, &(const struct cli_connect_params){.no_thread = true}, -1, &params->shoal));
+        TRY(cli_connect(args, &(const struct cli_connect_params){.no_thread = true, .any_node = true}, -1,
+                        &params->shoal));
     }
     if (!params->shoal) {
         return CLI_FAILED; /* a signal has ended the wait */

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
 
 #include "cli/gateways/s3/buckets/cors.h"
 #include "cli/gateways/s3/gateway.h"
@@ -167,24 +166,12 @@ static bool lacks_admin_access(struct shoal *shoal) {
     return lacks;
 }
 
-/* A pipe can be read for only one handle. */
-static bool has_piped_credentials(const struct shoal *shoal) {
-    const char *path = getenv("SHOAL_CREDENTIALS_FILE");
-    struct stat file;
-    return shoal_is_remote(shoal) && path && stat(path, &file) == 0 && !S_ISREG(file.st_mode);
-}
-
 /* Each thread has its own handle. */
 static int run_gateway(const struct cli_args *args, const struct s3_command *c, struct shoal *first) {
-    const struct cli_connect_params params = {.no_thread = true, .lazy = true};
     struct shoal *handles[S3_THREADS_MAX] = {first};
-    size_t count = c->threads;
-    if (count > 1 && has_piped_credentials(first)) {
-        cli_error("s3: running on one thread, because $SHOAL_CREDENTIALS_FILE is a pipe; use a regular file");
-        count = 1;
-    }
+    const size_t count = c->threads;
     for (size_t i = 1; i < count; i++) {
-        const int exit_code = cli_connect(args, &params, -1, &handles[i]);
+        const int exit_code = cli_connect_like(args, first, &handles[i]);
         if (exit_code != CLI_DONE) {
             while (i > 0) {
                 shoal_close(handles[--i]);

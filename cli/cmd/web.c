@@ -28,8 +28,6 @@ struct web_command {
 /* ---- subcommands ------------------------------------------------------------------------------------------------ */
 
 static int serve(struct web_command *c, struct shoal *shoal) {
-    const struct cli_args *args = c->args;
-    const char *dir = args->dir;
     FILE *log = NULL;
     if (c->access_log && strcmp(c->access_log, "-") == 0) {
         log = stdout;
@@ -44,19 +42,7 @@ static int serve(struct web_command *c, struct shoal *shoal) {
     c->server.http.access_log = log;
     c->server.http.log = cli_error;
 
-    /* A login that is chosen by default could change while the dashboard runs. */
-    char login[SHOAL_NAME_MAX];
-    const char *name = shoal_login_name(shoal);
-    (void)snprintf(login, sizeof(login), "%s", name ? name : "");
-    const struct shoal_open_options swarm = {.size = sizeof(swarm),
-                                             .dirs = &dir,
-                                             .dir_count = args->remote ? 0 : 1,
-                                             .no_thread = true,
-                                             .swarm = login[0] ? login : NULL,
-                                             .remote = args->remote};
-    struct web_options options = c->server;
-    options.swarm = &swarm;
-    const int exit_code = web_server_run(shoal, &options);
+    const int exit_code = web_server_run(shoal, &c->server);
     if (log && log != stdout && fclose(log) != 0) {
         cli_error("cannot write the access log %s: %s", c->access_log, strerror(errno));
     }

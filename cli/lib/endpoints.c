@@ -7,6 +7,7 @@
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
 #include "cli/lib/system_dir.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 
 static int add_dir(struct lib_target *target, const char *dir) {
@@ -61,6 +62,29 @@ static int find_remote(struct lib_target *out) {
     return find_only_login(out);
 }
 
+static bool add_found_dir(void *ctx, const char *dir) {
+    struct lib_target *target = ctx;
+    CHECK(add_dir(target, dir) == 0);
+    return target->endpoint_count < CLIENT_ENDPOINTS_MAX;
+}
+
+/* The node of shoal.service decides the swarm if there is one, even while it is stopped. */
+static bool find_system_nodes(struct lib_target *out) {
+    char dir[CLIENT_ENDPOINT_SIZE];
+    const bool has_default = system_node_find_default(dir, sizeof(dir));
+    if (has_default) {
+        (void)add_found_dir(out, dir);
+    }
+    system_node_each_disk(add_found_dir, out);
+    if (out->endpoint_count < 2) {
+        return out->endpoint_count == 1;
+    }
+    for (uint32_t i = 0; i < out->endpoint_count; i++) {
+        out->endpoints[i].origin = has_default && i > 0 ? CLIENT_ENDPOINT_SPARE : CLIENT_ENDPOINT_FOUND;
+    }
+    return true;
+}
+
 /* A local node that is merely stopped still counts, so that its requests never go to another swarm. */
 static int find_default(struct lib_target *out) {
     char dir[CLIENT_ENDPOINT_SIZE], names[1];
@@ -71,10 +95,10 @@ static int find_default(struct lib_target *out) {
     }
     bool has_home = size > 0 && (size_t)size < sizeof(dir);
 
-    /* The user's running node comes first, then the system's node, and then the user's stopped node. */
+    /* The user's running node comes first, then the system's nodes, and then the user's stopped node. */
     bool has_node = has_home && has_entry(dir, NODE_SOCKET_NAME);
-    if (!has_node) {
-        has_node = system_node_find(dir, sizeof(dir));
+    if (!has_node && find_system_nodes(out)) {
+        return 0;
     }
     if (!has_node) {
         has_node = has_home && has_entry(dir, "identity");

@@ -135,14 +135,54 @@ int shoal_open(const struct shoal_open_options *options, struct shoal **ret_hand
     return open_handle(options, NULL, ret_handle);
 }
 
-int shoal_open_for(const struct shoal_open_options *options, const char *client_key, struct shoal **ret_handle) {
+static int decode_client_key(const char *text, uint8_t out[ACCESS_KEY_SIZE]) {
     static const uint8_t zero_key[ACCESS_KEY_SIZE];
-    uint8_t key[ACCESS_KEY_SIZE];
-    if (!client_key || hex_decode(client_key, sizeof(key), key) != 0 || memcmp(key, zero_key, sizeof(key)) == 0) {
-        *ret_handle = NULL;
-        return lib_set_error(ERR_INVALID, "shoal_open_for: a client's key is 64 hexadecimal digits, and not zero");
+    if (!text || hex_decode(text, ACCESS_KEY_SIZE, out) != 0 || memcmp(out, zero_key, sizeof(zero_key)) == 0) {
+        return lib_set_error(ERR_INVALID, "a client's key is 64 hexadecimal digits, and not zero");
     }
+    return 0;
+}
+
+int shoal_open_for(const struct shoal_open_options *options, const char *client_key, struct shoal **ret_handle) {
+    uint8_t key[ACCESS_KEY_SIZE];
+    *ret_handle = NULL;
+    TRY(decode_client_key(client_key, key));
     return open_handle(options, key, ret_handle);
+}
+
+/* With the model's mutex held. */
+static int open_like(const struct shoal *model, const char *client_key, struct lib_target *target,
+                     struct shoal **ret_handle) {
+    struct shoal *s = NULL;
+    if (client_key) {
+        TRY(decode_client_key(client_key, target->acts_for));
+        target->acts = true;
+    }
+    if (client_credentials(model->core)) {
+        credentials_of_client(model->core, target);
+    } else {
+        target->endpoint_count = client_endpoints(model->core, target->endpoints);
+    }
+    TRY(lib_open(&(const struct shoal_open_options){.no_thread = model->no_thread}, target, &s));
+    if (!client_take_after(s->core, model->core)) {
+        shoal_close(s);
+        return lib_set_error(ERR_INVALID, "shoal_open_like: the model must not act for another client");
+    }
+    *ret_handle = s;
+    return 0;
+}
+
+int shoal_open_like(struct shoal *model, const char *client_key, struct shoal **ret_handle) {
+    *ret_handle = NULL;
+    struct lib_target *target = calloc(1, sizeof(*target));
+    if (!target) {
+        return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+    }
+    pthread_mutex_lock(&model->mutex);
+    const int rc = open_like(model, client_key, target, ret_handle);
+    pthread_mutex_unlock(&model->mutex);
+    lib_target_free(target);
+    return rc;
 }
 
 /* Returns until when shoal_close() waits for cancelled operations to be undone. A pop may get longer, because its value

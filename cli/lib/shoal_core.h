@@ -96,7 +96,7 @@ struct shoal_open_options {
     size_t size;
     /* The data directories of nodes on this machine, in order of preference. Without these, `swarm` or `credentials`,
      * the first of the following applies: $SHOAL_DATA, $SHOAL_SWARM, $SHOAL_CREDENTIALS, $SHOAL_CREDENTIALS_FILE, a
-     * node in ~/.local/share/shoal, the system node, the only login. */
+     * node in ~/.local/share/shoal, the system nodes, the only login. */
     const char *const *dirs;
     size_t dir_count;
     /* How long a request is retried after its first failure. The default is 30 seconds, and no retry with a single

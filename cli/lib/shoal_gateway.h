@@ -37,11 +37,29 @@ int shoal_attestation_result(struct shoal_op *op, const struct shoal_attestation
  * requests fail with SHOAL_ERR_AUTH within 5 seconds after that client is revoked, and they need a quorum of the root
  * group. shoal_whoami and shoal_export_credentials still concern the admin. */
 int shoal_open_for(const struct shoal_open_options *options, const char *client_key, struct shoal **ret_handle);
+/* Opens another handle with the nodes, the swarm, the credentials and the options of `model`, which must not act for a
+ * client. Unless `client_key` is NULL, the new one does, as with shoal_open_for. */
+int shoal_open_like(struct shoal *model, const char *client_key, struct shoal **ret_handle);
 
 /* Requests the `name`, `key`, `access` and `prefixes` that the node now applies to this handle. A client of the node's
  * socket has an empty name. */
 struct shoal_op *shoal_rights(struct shoal *s);
 int shoal_rights_result(struct shoal_op *op, const struct shoal_client **ret_client);
+
+/* ---- outlasting the restart of a node --------------------------------------------------------------------------- */
+
+/* Call it before the first change. If the handle has one local node and no `retry_ms`, its requests then wait up to
+ * `wait_ms` while that node is down, and each change is applied once. Watches still end with the node. An upload that
+ * is not `rewindable` keeps only its first 40 KiB, which is enough to leave a stopping node. */
+void shoal_set_gateway(struct shoal *s, uint64_t wait_ms);
+
+/* Makes a stopping node serve this handle until it has another node, or until shoal_allow_stop, for up to 20 seconds.
+ * The handle must keep running. The operation does not end, and its callback reports changes of shoal_is_stranded. */
+struct shoal_op *shoal_watch_stops(struct shoal *s);
+/* Whether the handle's last node has announced its stop, and none has accepted it since. A gateway then sends its users
+ * elsewhere, finishes their requests, and calls shoal_allow_stop. */
+bool shoal_is_stranded(struct shoal_op *op);
+void shoal_allow_stop(struct shoal_op *op);
 
 /* ---- observing the swarm ---------------------------------------------------------------------------------------- */
 

@@ -35,28 +35,36 @@ static bool is_running(const char *dir) {
     return fd >= 0 || errno == EAGAIN;
 }
 
-static bool find_disk(char *out, size_t size) {
+void system_node_each_disk(bool (*visit)(void *ctx, const char *dir), void *ctx) {
     glob_t links = {0};
-    bool found = false, runs = false;
     (void)glob(SYSTEM_NODE_DISKS "/*", 0, NULL, &links);
-    for (size_t i = 0; i < links.gl_pathc && !runs; i++) {
+    for (size_t i = 0; i < links.gl_pathc; i++) {
         char dir[NODE_SOCKET_PATH_SIZE] = "";
-        if (readlink(links.gl_pathv[i], dir, sizeof(dir) - 1) <= 0 || strlen(dir) >= size) {
-            continue;
+        if (readlink(links.gl_pathv[i], dir, sizeof(dir) - 1) > 0 && !visit(ctx, dir)) {
+            break;
         }
-        runs = is_running(dir);
-        if (runs || !found) {
-            memcpy(out, dir, strlen(dir) + 1);
-        }
-        found = true;
     }
     globfree(&links);
-    return found;
+}
+
+static bool prefer_running(void *ctx, const char *dir) {
+    char *chosen = ctx;
+    const bool runs = is_running(dir);
+    if (runs || chosen[0] == '\0') {
+        memcpy(chosen, dir, strlen(dir) + 1);
+    }
+    return !runs;
 }
 
 bool system_node_find(char *out, size_t size) {
+    char disk[NODE_SOCKET_PATH_SIZE] = "";
     if (system_node_find_default(out, size)) {
         return true;
     }
-    return find_disk(out, size);
+    system_node_each_disk(prefer_running, disk);
+    if (disk[0] == '\0' || strlen(disk) >= size) {
+        return false;
+    }
+    memcpy(out, disk, strlen(disk) + 1);
+    return true;
 }

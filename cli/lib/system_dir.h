@@ -20,5 +20,7 @@
 bool system_node_find(char *out, size_t size);
 /* The same for the node of shoal.service alone. */
 bool system_node_find_default(char *out, size_t size);
+/* Passes the data directory of each disk to `visit`, until that returns false. */
+void system_node_each_disk(bool (*visit)(void *ctx, const char *dir), void *ctx);
 
 #endif

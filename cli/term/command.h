@@ -76,6 +76,7 @@ struct cli_args {
     char **argv;
     char dir[CLI_DIR_MAX];              /* the data directory: -d, $SHOAL_DATA or ~/.local/share/shoal */
     bool dir_given;                     /* by -d */
+    bool dir_is_of_system;              /* `dir` is the default, and one of the system's nodes */
     const char *swarm;                  /* the login that -s names, or NULL */
     bool remote;                        /* the command uses a remote swarm, and `dir` is empty */
     bool ciphertext;                    /* by an option: it uses encrypted buckets as they are stored */

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/lib/shoal_gateway.h"
 #include "cli/local/datadir_advice.h"
 #include "cli/local/system_node.h"
 #include "cli/term/interrupt.h"
@@ -116,9 +117,9 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
         dirs[i + 1] = how.failover_dirs[i];
     }
 
-    /* A remote client knows all nodes of its swarm. */
+    const bool library_finds_nodes = args->remote || (how.any_node && args->dir_is_of_system);
     int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs,
-                                      .dir_count = args->remote ? 0 : how.failover_count + 1,
+                                      .dir_count = library_finds_nodes ? 0 : how.failover_count + 1,
                                       .no_thread = how.no_thread, .retry_ms = how.retry_ms, .swarm = args->swarm,
                                       .remote = args->remote, .bandwidth = args->bandwidth, .stale = args->stale),
                         ret_handle);
@@ -133,6 +134,16 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
         *ret_handle = NULL;
     }
     return cli_exit_of(rc);
+}
+
+int cli_connect_like(const struct cli_args *args, struct shoal *model, struct shoal **ret_handle) {
+    TRY(cli_report_last(shoal_open_like(model, NULL, ret_handle)));
+    const int exit_code = cli_report_last(prepare_handle(*ret_handle, args, -1, true));
+    if (exit_code != CLI_DONE) {
+        shoal_close(*ret_handle);
+        *ret_handle = NULL;
+    }
+    return exit_code;
 }
 
 void cli_disconnect(const struct cli_args *args, struct shoal *s) {
@@ -179,7 +190,8 @@ int cli_await_swarm(const struct cli_args *args, struct shoal **ret_handle) {
     struct interrupt interrupt;
     CHECK(signal(SIGHUP, SIG_IGN) != SIG_ERR);
     interrupt_open(&interrupt);
-    const struct cli_connect_params params = {.no_thread = true, .lazy = args->remote || access(args->dir, F_OK) == 0};
+    const struct cli_connect_params params = {
+        .no_thread = true, .any_node = true, .lazy = args->remote || access(args->dir, F_OK) == 0};
     int exit_code = cli_connect(args, &params, interrupt.fd, ret_handle);
     if (exit_code != CLI_DONE) {
         goto done;

@@ -10,8 +10,9 @@ struct cli_connect_params {
     size_t failover_count;
     uint64_t retry_ms; /* this and the next are as in shoal_open_options */
     bool no_thread;
-    bool lazy;  /* do not connect yet: the command handles an unreachable node itself */
-    bool quiet; /* do not print the error */
+    bool any_node; /* unless the user has chosen a node, use all of the system's, as gateways and mounts do */
+    bool lazy;     /* do not connect yet: the command handles an unreachable node itself */
+    bool quiet;    /* do not print the error */
 };
 
 /* The option row that limits the bandwidth of each handle from cli_connect. */
@@ -32,14 +33,18 @@ int cli_read_stale(const struct cli_value *v);
 int cli_connect(const struct cli_args *args, const struct cli_connect_params *params, int interrupt_fd,
                 struct shoal **ret_handle);
 
+/* As cli_connect with `lazy`, but with the nodes and the swarm of `model`. */
+int cli_connect_like(const struct cli_args *args, struct shoal *model, struct shoal **ret_handle);
+
 /* Closes the handle, and records the age of its stale reads. Only the main thread may call it. */
 void cli_disconnect(const struct cli_args *args, struct shoal *s);
 
 /* As cli_connect, for a command that follows long work: once connected, it outlasts a restart of its local node. */
 int cli_connect_lasting(const struct cli_args *args, struct shoal **ret_handle);
 
-/* As cli_connect with `no_thread`, for a server: it waits for as long as no node is reachable, and ignores SIGHUP from
- * now on. A data directory that does not exist fails at once. A signal to stop gives CLI_DONE and a NULL handle. */
+/* As cli_connect with `no_thread` and `any_node`, for a server: it waits for as long as no node is reachable, and
+ * ignores SIGHUP from now on. A data directory that does not exist fails at once. A signal to stop gives CLI_DONE and a
+ * NULL handle. */
 int cli_await_swarm(const struct cli_args *args, struct shoal **ret_handle);
 
 /* Prints the error that a call with `op` has returned, and returns its exit code. A status that is no error prints

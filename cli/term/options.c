@@ -223,6 +223,7 @@ static int cli_choose_swarm(struct cli_args *args) {
         return CLI_END;
     }
     if (!own && system_node_find(args->dir, sizeof(args->dir))) {
+        args->dir_is_of_system = true;
         return CLI_END;
     }
 

@@ -146,6 +146,8 @@ size_t files_put_held(const struct files_put *p); /* buffered bytes that do not 
 void files_put_set_system(struct files_put *p, const struct system_part *system); /* its summary and details only */
 void files_put_end(struct files_put *p);
 void files_put_abandon(struct files_put *p);
+/* In place of the content: fails with ERR_ABORTED, unless an earlier attempt with the same key has succeeded. */
+void files_put_lacks_content(struct files_put *p);
 
 /* The same for a put whose data is a series of records (node/wire/offer.h). `system` may be blank, and `rights` are as
  * for an offer. */

@@ -50,3 +50,7 @@ void put_look_up(struct files_put *p) {
         .u.rm = {.name = name_without_upload(&p->name), .condition = CONDITION_MATCH, .match = p->version}};
     groups_command_once(g, group, &c, &p->params.key, FILES_TIMEOUT_MS, outcome_found, p);
 }
+
+void files_put_lacks_content(struct files_put *p) {
+    put_abort(p, ERR_ABORTED, "the content cannot be read again for another node; retry");
+}

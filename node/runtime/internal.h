@@ -73,8 +73,9 @@ struct node {
     } disks; /* results of the last disk check */
     struct timer look;
     struct {
-        struct timer timer; /* polls whether leadership has been handed over */
-        uint64_t deadline_ms;
+        struct timer timer;                 /* polls the requests, and then the leaderships */
+        uint64_t deadline_ms;               /* of the present one of these two steps */
+        uint64_t client_bytes, progress_ms; /* sent and received so far; when a request last made progress */
         void (*may_end)(void *ctx);
         void *ctx;
     } handover;

@@ -103,9 +103,11 @@ struct node_params {
  * unusable parameters.
  */
 int node_new(const struct node_params *params, struct node **ret_node);
+#define NODE_FINISH_MS 20000
 /*
- * Transfers this node's leaderships before node_stop(), so that clients need not wait for elections. `may_end` is
- * called once, soon, whether or not that succeeded. It is never called from inside this call, or after node_stop().
+ * Prepares node_stop() so that it fails no request (I24): finishes the requests in progress, and then transfers the
+ * leaderships. `may_end` is called once, at most a moment after NODE_FINISH_MS, whether or not that succeeded. It is
+ * never called from inside this call, or after node_stop().
  */
 void node_hand_over(struct node *n, void (*may_end)(void *ctx), void *ctx);
 /*

@@ -42,7 +42,7 @@ int stream_admit(struct channel *channel, const struct client_message *message, 
     struct request_stream *s = CONTAINER(channel, struct request_stream, channel);
     struct connection *c = s->connection;
     const struct operation *op = service_operation(message->kind);
-    if (message->kind == CLIENT_WATCH) {
+    if (multiplex_is_watch(message->kind)) {
         return admit_watch(s, why, why_size);
     }
     if (s->charges[RESOURCE_REQUESTS] > 0 || s->charges[RESOURCE_PINS] > 0) {

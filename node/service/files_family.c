@@ -115,6 +115,21 @@ static void put_begin(struct service_request *r, const struct client_message *me
     }
 }
 
+/* A retry that fails before its proposal gets the result of the earlier attempt (node/files/put_retry.c). */
+static void put_outcome_begin(struct service_request *r, const struct client_message *message) {
+    const struct files_put_params p = {.verb = "put",
+                                       .name = message->u.put.name.bytes,
+                                       .name_size = message->u.put.name.size,
+                                       .attributes = message->u.put.attributes,
+                                       .as_object = message->u.put.as_object,
+                                       .upload = message->u.put.upload,
+                                       .key = r->channel->key,
+                                       .done = put_stored,
+                                       .ctx = r};
+    r->work = files_put_begin(r->node->files, &p);
+    files_put_lacks_content(r->work);
+}
+
 static void put_end(struct service_request *r, const struct system_part *system) {
     if (r->offered) {
         offered_put_end(r->work, system);
@@ -488,6 +503,7 @@ static bool lifts_lock(const struct client_message *message) {
 static const struct operation operations[] = {
     {OPERATION(CLIENT_PUT, "put", put_begin, ACCESS_WRITE, NAMES_PUT), .input = put_input, .held = put_held,
      .abandon = put_abandon},
+    {OPERATION(CLIENT_PUT_OUTCOME, "put", put_outcome_begin, ACCESS_WRITE, NAMES_PUT), .abandon = put_abandon},
     {OPERATION(CLIENT_OFFER, "put", offer_begin, ACCESS_WRITE, NAMES_PUT), GATE(FEATURE_OFFERS),
      .abandon = offer_abandon},
     {OPERATION(CLIENT_GET, "get", get_begin, ACCESS_READ, NAMES_GET), .pause = get_pause, .drained = get_drained,

@@ -125,10 +125,18 @@ static void whoami_begin(struct service_request *r, const struct client_message 
     request_reply_rows(r, &(struct client_message){.kind = CLIENT_RECORDS_REPLY}, &record, 1);
 }
 
+static void swarm_id_begin(struct service_request *r, const struct client_message *message) {
+    struct client_message reply = {.kind = CLIENT_SWARM_ID_REPLY};
+    (void)message;
+    memcpy(reply.u.swarm_id, roster_swarm_id(r->node->roster), sizeof(reply.u.swarm_id));
+    request_reply(r, &reply);
+}
+
 static const struct operation operations[] = {
     {OPERATION(CLIENT_ATTEST, "attest", attest_begin, ACCESS_READ, NAMES_NONE), .rule.monitor = true},
     {OPERATION(CLIENT_VERIFY, "verify", verify_begin, ACCESS_ADMIN, NAMES_SWARM), NO_AUDIT,
      .release = request_free_work},
+    {OPERATION(CLIENT_SWARM_ID, "connect", swarm_id_begin, ACCESS_READ, NAMES_SWARM)},
     {OPERATION(CLIENT_WHOAMI, "whoami", whoami_begin, ACCESS_READ, NAMES_NONE), .rule.monitor = true},
 };
 const struct family gateway_family = {operations, COUNT_OF(operations)};

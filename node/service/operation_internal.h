@@ -62,7 +62,7 @@ struct family {
 };
 extern const struct family files_family, bucket_family, listing_family, spaces_family, commit_family, swarm_family,
     rescue_family, versions_family, access_family, backup_family, gateway_family, telemetry_family, status_family,
-    feed_family, fs_family, bandwidth_family, changed_family, loss_family;
+    feed_family, fs_family, bandwidth_family, changed_family, loss_family, stop_family;
 /* The body of an OP_TELEMETRY, or of its response, is a client's frame. */
 int telemetry_decode_frame(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows);
 /* Responds to another member's STATUS, STATUS_DETAILS or ARCS. */
@@ -76,6 +76,8 @@ struct requests {
     TAILQ_HEAD(, service_request) list;
     uint32_t count;        /* other than watches and pins; at most SERVICE_REQUESTS_MAX */
     uint32_t attestations; /* issued so far */
+    bool is_stopping;
+    LIST_HEAD(, service_request) stop_watches;
 };
 
 struct service_request {
@@ -98,6 +100,7 @@ struct service_request {
     struct buf body;
     char *audit_event; /* NULL: it is not an administrative change */
     TAILQ_ENTRY(service_request) link;
+    LIST_ENTRY(service_request) stop_link; /* of a STOP_WATCH */
 };
 
 /* ERR_BUSY, ERR_NOMEM. */
@@ -153,6 +156,11 @@ void job_requests_pool(struct space_text space, char out[JOB_POOL_SIZE]);
 void job_requests_complete(struct buf *body);
 /* Audits the requests among the steps and returns NULL, or returns the reason why the client may not send them. */
 const char *job_requests_admit(struct service_request *r, const char *pool, struct space_bytes body);
+
+/* stop_family.c */
+void stop_announce(struct requests *all);
+bool stop_refuses(const struct requests *all, const struct channel *channel, const struct client_message *message);
+enum service_work stop_remaining_work(const struct requests *all, const struct clients *clients);
 
 /* outage.c: appends the known causes of a missing quorum or of missing space to the result's message. */
 void outage_explain(const struct service_request *r, struct files_result *result);

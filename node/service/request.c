@@ -21,7 +21,7 @@ static void respond(struct channel *channel, const struct client_message *messag
 
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
                 struct channel *channel, struct service_request **ret_request) {
-    bool counts = operation->request_kind != CLIENT_WATCH && !channel->is_pin;
+    bool counts = !multiplex_is_watch(operation->request_kind) && !channel->is_pin;
     uint32_t count_max = SERVICE_REQUESTS_MAX;
     if (!may_use_reserve(operation, channel->principal)) {
         count_max -= SERVICE_REQUESTS_KEPT;

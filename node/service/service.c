@@ -12,10 +12,11 @@
 #include "node/service/operation_internal.h"
 #include "node/base/fs_backup.h"
 
-static const struct family *const families[] = {
-    &files_family,  &bucket_family,   &listing_family, &spaces_family,    &commit_family,  &swarm_family,
-    &rescue_family, &versions_family, &access_family,  &backup_family,    &gateway_family, &telemetry_family,
-    &status_family, &feed_family,     &fs_family,      &bandwidth_family, &changed_family, &loss_family};
+static const struct family *const families[] = {&files_family,   &bucket_family, &listing_family, &spaces_family,
+                                                &commit_family,  &swarm_family,  &rescue_family,  &versions_family,
+                                                &access_family,  &backup_family, &gateway_family, &telemetry_family,
+                                                &status_family,  &feed_family,   &fs_family,      &bandwidth_family,
+                                                &changed_family, &loss_family,   &stop_family};
 
 struct service {
     struct service_params params;
@@ -89,8 +90,14 @@ static void begin(struct channel *channel, const struct operation *op, const str
     struct service_request *r = NULL;
     char why[CLIENT_MESSAGE_MAX] = "";
     s->params.metrics->operation_names[op->request_kind] = client_kind_name(op->request_kind);
-    int rc = admit(channel, op, message, why, &r);
     channel->streams = op->input != NULL;
+    if (stop_refuses(&s->requests, channel, message)) {
+        const struct client_message refusal = multiplex_stop_refusal();
+        channel->events->respond(channel, &refusal, NULL, 0);
+        return;
+    }
+
+    int rc = admit(channel, op, message, why, &r);
     if (rc) {
         s->params.metrics->operations[op->request_kind][metric_result(rc)]++;
         if (why[0] != '\0') {
@@ -298,6 +305,14 @@ const struct service_params *service_node(const struct service *s) {
 
 struct authorizer *service_authorizer(struct service *s) {
     return &s->authorizer;
+}
+
+void service_begin_stop(struct service *s) {
+    stop_announce(&s->requests);
+}
+
+enum service_work service_remaining_work(const struct service *s) {
+    return stop_remaining_work(&s->requests, &s->clients);
 }
 
 void service_stored(void *service) {

@@ -140,6 +140,15 @@ int service_new(const struct service_params *params, struct service **ret_servic
 void service_free(struct service *s);
 const struct service_params *service_node(const struct service *s); /* for transports */
 void service_stored(void *service);                                 /* call when files_storing() has decreased */
+/* Begins a planned stop (node/wire/multiplex.h). */
+void service_begin_stop(struct service *s);
+enum service_work {
+    SERVICE_IDLE,
+    SERVICE_HAS_REQUESTS, /* or unsent responses */
+    SERVICE_HAS_GATEWAYS  /* A STOP_WATCH is open. */
+};
+/* The work that an exit would cut short. */
+enum service_work service_remaining_work(const struct service *s);
 /* Applies the stored bandwidth limits, soon. `node` is that of service_node. */
 void service_load_bandwidth(const struct service_params *node);
 /* Responds to an OP_TELEMETRY. */

@@ -22,8 +22,8 @@ _Static_assert(TELEMETRY_LATENCY_BUCKETS == DURATIONS_BUCKETS && TELEMETRY_EVENT
 
 /* Monitoring must not show up as load, and a watch lasts as long as its client wants. */
 static bool is_workload(const struct service_params *node, enum client_kind kind) {
-    return node->serves_data[kind] && kind != CLIENT_WATCH && kind != CLIENT_SPACE_CHANGES && kind != CLIENT_WHOAMI &&
-           kind != CLIENT_ATTEST;
+    return node->serves_data[kind] && !multiplex_is_watch(kind) && kind != CLIENT_SPACE_CHANGES &&
+           kind != CLIENT_WHOAMI && kind != CLIENT_ATTEST;
 }
 
 /* A missing name or a failed condition is a result, not a failure of the swarm. */

@@ -222,7 +222,13 @@
     X(LOSS_ACCEPT, RESULT, "accepts all pending losses", NO_FIELDS)                                                    \
     X(BOOKMARK, BOOKMARK_REPLY, "action: 0 checks a bookmark, 1 also moves it, 2 reports a rollback",                  \
       FIELDS(bookmark))                                                                                                \
-    X(BOOKMARK_REPLY, NOTHING, "", FIELDS(bookmark_reply))
+    X(BOOKMARK_REPLY, NOTHING, "", FIELDS(bookmark_reply))                                                             \
+    X(STOP_WATCH, STOP_NOTICE, "while it is open, a stopping node still serves the connection (multiplex.h)",          \
+      NO_FIELDS)                                                                                                       \
+    X(STOP_NOTICE, NOTHING, "sent at once, and again when the node begins to stop", FIELDS(stop_notice))               \
+    X(SWARM_ID, SWARM_ID_REPLY, "the node responds at once, so MULTIPLEX may follow without a wait", NO_FIELDS)        \
+    X(SWARM_ID_REPLY, NOTHING, "", FIELDS(swarm_id))                                                                   \
+    X(PUT_OUTCOME, RESULT, "retries a PUT without its content: succeeds only if an earlier attempt has", FIELDS(put))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -592,6 +598,8 @@ struct client_message {
             struct fs_request request; /* without `data` */
         } fs;
         struct fs_response fs_response;
+        bool is_stopping; /* STOP_NOTICE */
+        uint8_t swarm_id[SWARM_ID_SIZE];
         struct multiplex_open open;
         struct {
             uint64_t age_ms;

@@ -494,6 +494,8 @@ static const struct field open_fields[] = {F_NONZERO(message, u.open.id),      F
                                            F_BOOL(message, u.open.plain_only), F_UINT(message, u.open.protocol),
                                            F_BOOL(message, u.open.as_stored),  F_BOOL(message, u.open.trusts_checksums),
                                            F_BOOL(message, u.open.stale),      F_BOOL(message, u.open.skips_corrupt)};
+static const struct field swarm_id_fields[] = {F_FIXED(message, u.swarm_id)};
+static const struct field stop_notice_fields[] = {F_BOOL(message, u.is_stopping)};
 static const struct field stale_age_fields[] = {F_UINT(message, u.stale.age_ms)};
 static const struct field shared_data_fields[] = {F_RANGE(message, u.shared.slot, 0, MULTIPLEX_SLOTS - 1),
                                                   F_RANGE(message, u.shared.size, 1, MULTIPLEX_SLOT_SIZE)};
@@ -537,7 +539,7 @@ bool client_kind_is_keyed(enum client_kind kind) {
     return kind == CLIENT_PUT || kind == CLIENT_RM || kind == CLIENT_RESTORE || kind == CLIENT_TRANSACT ||
            kind == CLIENT_COMPOSE || kind == CLIENT_UPDATE || kind == CLIENT_COMPOSE_PIECES ||
            kind == CLIENT_UPLOAD_BEGIN || kind == CLIENT_UPLOAD_ABORT || kind == CLIENT_FS_CHANGE ||
-           kind == CLIENT_SPACE_COMPACT;
+           kind == CLIENT_SPACE_COMPACT || kind == CLIENT_PUT_OUTCOME;
 }
 
 bool client_request_is_keyed(const struct client_message *m) {

@@ -3,7 +3,11 @@
 
 #include <string.h>
 
+#include "crypto/errors.h"
 #include "node/wire/client.h"
+
+/* No file has this size. The status alone would not do, because a node may pass it on from a peer. */
+#define SIZE_OF_STOP_REFUSAL UINT64_MAX
 
 static bool is_tree_listing(const struct fs_request *request) {
     if (request->op == FS_GETATTR) {
@@ -37,4 +41,20 @@ bool multiplex_is_pin(const struct client_message *request, uint64_t window) {
         return false;
     }
     return memcmp(request->u.get.version, current, sizeof(current)) != 0;
+}
+
+bool multiplex_is_watch(unsigned request_kind) {
+    return request_kind == CLIENT_WATCH || request_kind == CLIENT_STOP_WATCH;
+}
+
+struct client_message multiplex_stop_refusal(void) {
+    return (struct client_message){.kind = CLIENT_RESULT,
+                                   .u.result = {.status = ERR_UNREACHABLE,
+                                                .message = client_text_of(MULTIPLEX_STOPPING),
+                                                .size = SIZE_OF_STOP_REFUSAL}};
+}
+
+bool multiplex_is_stop_refusal(const struct client_message *response) {
+    return response->kind == CLIENT_RESULT && response->u.result.status == ERR_UNREACHABLE &&
+           response->u.result.size == SIZE_OF_STOP_REFUSAL;
 }

@@ -42,6 +42,9 @@
  * `before` in the RESULT of MULTIPLEX is the swarm's active protocol version, or 0 before FEATURE_GUARDS.
  * With that feature, every node accepts `protects_sse` in a PUT, and warns of plain text in its RESULT.
  *
+ * A stopping node finishes its requests, and refuses new ones before they have any effect (I24). It still renews
+ * leases. It also serves a connection with an open STOP_WATCH, and waits until the client has cancelled that.
+ *
  * With `stale`, files and buckets are read from any replica if their group has no quorum, and changes are refused. A
  * STALE_AGE then precedes the response. It belongs to the connection, like a PONG.
  *
@@ -57,6 +60,7 @@
 #include <stdint.h>
 
 #define MULTIPLEX_SESSION_SIZE 16
+#define MULTIPLEX_STOPPING "the node is stopping; retry after its restart, or use another node"
 #define MULTIPLEX_INITIAL_CREDIT ((uint64_t)40 * 1024) /* an inline file needs no round trip for credit */
 #define MULTIPLEX_PIN_WINDOW 1
 #define MULTIPLEX_CHUNKS_WINDOW ((uint64_t)4 << 20) /* a client with a smaller one has no memory for whole chunks */
@@ -86,5 +90,10 @@ struct client_message;
 bool multiplex_may_skip_corrupt(const struct client_message *request);
 /* `window` is that of the request's OPEN. */
 bool multiplex_is_pin(const struct client_message *request, uint64_t window);
+/* Whether the request stays open until its client cancels it. */
+bool multiplex_is_watch(unsigned request_kind);
+/* The RESULT with which a stopping node refuses a request. Any request may be repeated after it. */
+struct client_message multiplex_stop_refusal(void);
+bool multiplex_is_stop_refusal(const struct client_message *response);
 
 #endif

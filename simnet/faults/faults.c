@@ -73,6 +73,9 @@ void fault_end(struct plan_fault *f) {
     if (f->kind == PLAN_PARTS) {
         fault_end_parts(f);
     }
+    if (f->kind == PLAN_STOP) {
+        fault_end_stop(f);
+    }
     if (f->kind == PLAN_TURNOVER) {
         fault_end_turnover(f);
     }

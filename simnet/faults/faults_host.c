@@ -78,6 +78,36 @@ void begin_kill_all(struct plan_fault *f) {
     crash_all(f, SIM_CRASH_PROCESS);
 }
 
+static bool is_stopping(const struct plan_fault *f, uint32_t number) {
+    return f->host == number && f->stopping_boots == sim_host_boots(plan_host(f->plan, number));
+}
+
+/* A node that has not exited by the end of the fault is killed, as by an impatient supervisor. */
+void fault_end_stop(struct plan_fault *f) {
+    if (f->stopping_boots != 0 && is_stopping(f, f->host)) {
+        plan_crash(f, f->host, SIM_CRASH_PROCESS, prng_range(&f->prng, 50 * SIM_MS, FAULT_ROLLING_DOWN_US));
+        plan_publish(f);
+    }
+    f->stopping_boots = 0;
+}
+
+static void node_handed_over(void *fault) {
+    fault_step_after(fault, fault_end_stop, 0);
+}
+
+void begin_stop(struct plan_fault *f) {
+    struct node *n = swarm_node(f->plan->swarm, f->host)->node;
+    bool takes_signal = n != NULL;
+    for (int i = 0; i < PLAN_ACTIVE_MAX; i++) {
+        takes_signal &= !is_stopping(&f->plan->faults[i], f->host);
+    }
+    plan_describe(f, "node %" PRIu32 "%s", f->host, takes_signal ? "" : " is down or stopping");
+    if (takes_signal) {
+        f->stopping_boots = sim_host_boots(plan_host(f->plan, f->host));
+        node_hand_over(n, node_handed_over, f);
+    }
+}
+
 /* Restarts the next host in a rolling restart, soon after the previous one is back. */
 static void rolling_step(struct plan_fault *f) {
     if (f->turn == f->plan->swarm->count) {

@@ -28,5 +28,6 @@ void fault_set_misreads(struct plan *p, uint32_t host);
 void fault_end_parts(struct plan_fault *f);
 void fault_end_clock_boot(struct plan_fault *f);
 void fault_end_turnover(struct plan_fault *f);
+void fault_end_stop(struct plan_fault *f);
 
 #endif

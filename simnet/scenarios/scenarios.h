@@ -479,6 +479,9 @@
     X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                    \
     X(drain_needs_host, "drain-needs-host",                                                                            \
       "a drain waits for a dead node, as all others share a machine with a voter")                                     \
+    X(planned_stops, "planned-stops", "I24, every node restarts in turn under the load of each kind of gateway")       \
+    X(stop_limits, "stop-limits", "a stop ends in time, although a client stalls or a gateway never lets go")          \
+    X(put_outcome, "put-outcome", "a gateway loses the response to an upload that it cannot send again")               \
     X(handover_healthy, "handover-healthy", "the health of arcs while their leadership moves")                         \
     X(rolling_upgrade, "rolling-upgrade", "I16, nodes upgraded in turn under load, a hold, and a rollback")            \
     X(upgrade_race, "upgrade-race", "I16, a node that is rolled back while the others begin to finalize")              \

@@ -77,11 +77,12 @@ BEGIN {
     allow("cli/jobs", "cli/tree cli/coord")
     allow("cli/gateways/http", "node/base node/text")
     allow("cli/mirror", "cli/tree cli/gateways/http")
-    allow("cli/gateways/s3", "cli/gateways/http cli/term cli/proc")
+    allow("cli/gateways/stop", "cli/term cli/proc")
+    allow("cli/gateways/s3", "cli/gateways/http cli/gateways/stop")
     allow("cli/gateways/web", "cli/gateways/s3 cli/jobs cli/status")
     allow("cli/gateways/mount", "cli/gateways/http cli/term cli/proc")
     allow("cli/gateways/grpc", "cli/gateways/http")
-    allow("cli/gateways/etcd", "cli/gateways/grpc cli/term cli/proc")
+    allow("cli/gateways/etcd", "cli/gateways/grpc cli/gateways/stop")
     allow("cli/gateways/dns", "cli/gateways/http cli/coord")
     allow("cli/serve", "cli/gateways/s3 cli/coord cli/bucket")
     allow("cli/absent", "cli/mirror cli/coord")
@@ -89,7 +90,7 @@ BEGIN {
     allow("cli/cmd", "cli/recovery cli/absent cli/mirror cli/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "cli/recovery node/uv node/daemon node/daemon/import cli/lib cli/tree cli/coord cli/status")
-    commands = "cli cli/term cli/bucket cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/recovery cli/cmd"
+    commands = "cli cli/term cli/bucket cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/recovery cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/proc/descendants.c", "node/base/backoff.h")
@@ -122,7 +123,7 @@ BEGIN {
     allow("tests/bench", "node/uv simnet cli/gateways/s3")
     may["node/store", "node/system"] = 1 # last, so that the logic above the store does not inherit it
 
-    foreign("^uv\\.h$", "node/system node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/serve tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/system node/uv cli/lib cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/serve tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^utf8proc\\.h$", "cli/tree cli/gateways/etcd")
     foreign("^lmdb\\.h$", "node/store tests/unit")

@@ -61,6 +61,7 @@ static void request_free(struct etcd_request *request) {
     }
     CHECK(request->task.gateway->request_count > 0);
     request->task.gateway->request_count--;
+    last_node_request_ended(&request->task.gateway->last_node, request->started_ns);
     etcd_budget_withdraw(request);
     etcd_task_release(&request->task);
     struct http_arena arena = request->arena;
@@ -124,6 +125,7 @@ static void request_received(struct grpc_call *call, struct grpc_message *messag
     }
     call->data = request;
     gateway->request_count++;
+    last_node_request_began(&gateway->last_node);
     if (lacks_leader(call)) {
         etcd_task_fail(&request->task, ETCD_NO_LEADER);
         return;

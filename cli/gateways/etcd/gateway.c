@@ -16,16 +16,11 @@
 #include "crypto/digest.h"
 
 #define MESSAGE_SIZE_MAX (ETCD_REQUEST_MAX + 512 * 1024) /* As in etcd, a request in between gets a clearer error. */
-#define STOP_GRACE_MS ETCD_TIMEOUT_MS
-#define STOP_CHECK_MS 20
 
 struct etcd_process {
     struct etcd_gateway gateway;
     const struct etcd_gateway_options *options;
     struct http_arena arena;
-    uv_signal_t interrupt, terminate;
-    uv_timer_t stop_timer;
-    uint64_t stop_at_ms; /* 0 while it serves */
 };
 
 void etcd_timer_init(struct etcd_gateway *gateway, uv_timer_t *timer, void *owner) {
@@ -43,29 +38,20 @@ void etcd_timer_close(uv_timer_t *timer) {
 
 /* ---- stopping ---------------------------------------------------------------------------------------------------- */
 
-static void stop_check_due(uv_timer_t *timer) {
-    const struct etcd_process *process = timer->data;
-    const bool has_left = etcd_membership_leave(process->gateway.membership);
-    if ((has_left && process->gateway.request_count == 0) || uv_now(timer->loop) >= process->stop_at_ms) {
-        uv_stop(timer->loop);
-    }
+static bool is_idle(void *ctx) {
+    struct etcd_gateway *gateway = ctx;
+    const bool has_left = etcd_membership_leave(gateway->membership);
+    return has_left && gateway->request_count == 0;
 }
 
-/* A second signal does not wait for the requests in progress. */
-static void stop_requested(uv_signal_t *handle, int signal) {
-    struct etcd_process *process = handle->data;
-    (void)signal;
-    process->stop_at_ms = uv_now(handle->loop) + (process->stop_at_ms == 0 ? STOP_GRACE_MS : 0);
-    process->gateway.is_stopping = true;
-    notify("STOPPING=1");
-    grpc_server_turn_away(process->gateway.server, true);
-    (void)uv_timer_start(&process->stop_timer, stop_check_due, STOP_CHECK_MS, STOP_CHECK_MS);
-}
-
-static void handle_signal(struct etcd_process *process, uv_signal_t *handle, int signal) {
-    CHECK(uv_signal_init(&process->gateway.loop, handle) == 0);
-    handle->data = process;
-    CHECK(uv_signal_start(handle, stop_requested, signal) == 0);
+/* Without a node, requests fail at once instead of waiting, because clients of etcd know other gateways. */
+static void handle_stops(struct etcd_gateway *gateway) {
+    const struct gateway_stop_options options = {
+        .limit_ms = ETCD_TIMEOUT_MS, .drain = etcd_steer_clients, .is_idle = is_idle, .ctx = gateway};
+    gateway_stop_open(&gateway->stop, &gateway->loop, &options);
+    last_node_open(&gateway->last_node, &gateway->stop, &gateway->loop, gateway->shoal);
+    gateway->last_node.changed = etcd_steer_clients;
+    gateway->last_node.ctx = gateway;
 }
 
 /* ---- starting ---------------------------------------------------------------------------------------------------- */
@@ -111,9 +97,7 @@ static void set_identity(struct etcd_process *process, const struct shoal_digest
 
 static void serve(struct etcd_process *process) {
     struct etcd_gateway *gateway = &process->gateway;
-    handle_signal(process, &process->interrupt, SIGINT);
-    handle_signal(process, &process->terminate, SIGTERM);
-    etcd_timer_init(gateway, &process->stop_timer, process);
+    handle_stops(gateway);
     gateway->budget = etcd_budget_open(gateway);
     gateway->counts = etcd_counts_new();
     gateway->metrics = etcd_metrics_new();
@@ -135,9 +119,8 @@ static void serve(struct etcd_process *process) {
     CHECK(gateway->request_count == 0);
     free(gateway->metrics);
     free(gateway->counts);
-    uv_close((uv_handle_t *)&process->interrupt, NULL);
-    uv_close((uv_handle_t *)&process->terminate, NULL);
-    uv_close((uv_handle_t *)&process->stop_timer, NULL);
+    last_node_close(&gateway->last_node);
+    gateway_stop_close(&gateway->stop);
 }
 
 static bool open_server(struct etcd_process *process) {

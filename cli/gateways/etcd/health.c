@@ -30,6 +30,11 @@ static void end_streams(struct etcd_gateway *gateway) {
     }
 }
 
+void etcd_steer_clients(void *ctx) {
+    struct etcd_gateway *gateway = ctx;
+    grpc_server_turn_away(gateway->server, gateway->health == ETCD_DISCONNECTED || gateway_is_leaving(&gateway->stop));
+}
+
 static void set_health(struct etcd_gateway *gateway, enum etcd_health health, const char *cause) {
     if (health == gateway->health) {
         return;
@@ -41,7 +46,7 @@ static void set_health(struct etcd_gateway *gateway, enum etcd_health health, co
     } else {
         cli_error("etcd: space %s is unavailable: %s", gateway->space, cause);
     }
-    grpc_server_turn_away(gateway->server, health == ETCD_DISCONNECTED || gateway->is_stopping);
+    etcd_steer_clients(gateway);
 }
 
 static void probe_due(uv_timer_t *timer);

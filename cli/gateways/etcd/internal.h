@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "cli/gateways/etcd/read_internal.h"
+#include "cli/gateways/stop/last_node.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/container.h"
@@ -34,7 +35,9 @@ struct etcd_gateway {
     size_t op_count;      /* of all tasks */
     size_t request_count; /* unary ones in progress */
     size_t renewal_count; /* of leases, in progress */
-    bool is_stopping, has_logged_old_protocol;
+    bool has_logged_old_protocol;
+    struct gateway_stop stop;
+    struct last_node last_node;
     LIST_HEAD(, etcd_stream) streams;
 
     struct etcd_budget *budget;
@@ -143,6 +146,8 @@ int64_t etcd_lease_ttl(const struct etcd_row *record);
 /* health.c */
 struct etcd_probe *etcd_probe_open(struct etcd_gateway *gateway);
 void etcd_probe_close(struct etcd_probe *probe);
+/* Sends the clients to other gateways while this one has no node or is leaving. */
+void etcd_steer_clients(void *ctx /* the gateway */);
 /* Checks the health at once if this status of an operation means that the node has gone. */
 void etcd_health_note_failure(struct etcd_gateway *gateway, int status);
 

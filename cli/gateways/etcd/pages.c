@@ -95,9 +95,14 @@ static void set_page(struct grpc_page *page, unsigned status, const char *conten
     buf_append(&page->body, text, strlen(text));
 }
 
+static bool check_health(struct etcd_gateway *gateway) {
+    gateway_note_health_check(&gateway->stop);
+    return gateway->health == ETCD_HEALTHY && !gateway_is_leaving(&gateway->stop);
+}
+
 /* As with etcd, a full space fails /health but not /readyz, because it still serves reads and deletes. */
-static void set_health_page(const struct etcd_gateway *gateway, struct grpc_page *page) {
-    if (gateway->health != ETCD_HEALTHY) {
+static void set_health_page(struct etcd_gateway *gateway, struct grpc_page *page) {
+    if (!check_health(gateway)) {
         set_page(page, 503, "application/json", "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}");
     } else if (etcd_alarm_is_raised(gateway->alarm) && !strstr(page->query, "exclude=NOSPACE")) {
         set_page(page, 503, "application/json", "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}");
@@ -107,16 +112,15 @@ static void set_health_page(const struct etcd_gateway *gateway, struct grpc_page
 }
 
 bool etcd_page(void *ctx, const char *path, struct grpc_page *out) {
-    const struct etcd_gateway *gateway = ctx;
-    const bool is_healthy = gateway->health == ETCD_HEALTHY;
-    const unsigned status = is_healthy ? 200 : 503;
+    struct etcd_gateway *gateway = ctx;
     if (strcmp(path, "/version") == 0) {
         set_page(out, 200, "application/json",
                  "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_CLUSTER_VERSION "\"}");
     } else if (strcmp(path, "/health") == 0) {
         set_health_page(gateway, out);
     } else if (strcmp(path, "/readyz") == 0) {
-        set_page(out, status, "text/plain", is_healthy ? "ok\n" : "no leader\n");
+        const bool is_healthy = check_health(gateway);
+        set_page(out, is_healthy ? 200 : 503, "text/plain", is_healthy ? "ok\n" : "no leader\n");
     } else if (strcmp(path, "/livez") == 0) {
         set_page(out, 200, "text/plain", "ok\n");
     } else if (strcmp(path, "/metrics") == 0) {

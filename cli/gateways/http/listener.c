@@ -163,6 +163,7 @@ struct http_listener *http_listener_open(uv_loop_t *loop, const struct http_list
 
 /* The descriptor stays valid for other threads. */
 void http_listener_stop(struct http_listener *l) {
+    clients_waiting(&l->poll, 0, UV_READABLE); /* They may have sent their requests already. */
     l->stopped = true;
     (void)uv_poll_stop(&l->poll);
     (void)shutdown(l->fd, SHUT_RDWR);

@@ -22,7 +22,7 @@ struct http_listener_options {
 struct http_listener *http_listener_open(struct uv_loop_s *loop, const struct http_listener_options *options,
                                          char error[HTTP_ERROR_SIZE]);
 void http_listener_resume(struct http_listener *l);
-/* Frees the port, and refuses the clients that wait. */
+/* Accepts a last batch of clients, and frees the port. */
 void http_listener_stop(struct http_listener *l);
 /* Run the loop once more afterwards. */
 void http_listener_close(struct http_listener *l);

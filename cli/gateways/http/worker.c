@@ -14,6 +14,7 @@
  * once for each request, which is the largest cost of a small one. */
 #define CONNECTION_MEMORY ((size_t)64 * 1024)
 #define RUNS_MAX 4
+#define DRAINING_HEAD_MS 1000
 /* MHD_USE_NO_THREAD_SAFETY, which older headers lack and older libraries ignore. Without it, version 1.0 queues an
  * added connection for a later run; see adopt. */
 #define USE_NO_THREAD_SAFETY (1U << 19)
@@ -169,6 +170,16 @@ static void report_alive(struct http_server *server) {
     server->options.alive();
 }
 
+/* A draining server still waits a moment for a request that is on its way. A client expects that an idle connection may
+ * close, but not a new one. */
+static uint64_t idle_timeout_ms(const struct http_connection *c) {
+    if (!c->server->draining) {
+        return c->server->options.timeout_ms;
+    }
+    const bool is_new = c->target == NULL;
+    return is_new || c->unread_input ? DRAINING_HEAD_MS : 0;
+}
+
 /* The library's timeout restarts with every byte, so it does not end a head that arrives slowly. */
 static void sweep_due(uv_timer_t *timer) {
     struct http_worker *w = timer->data;
@@ -177,7 +188,7 @@ static void sweep_due(uv_timer_t *timer) {
     LIST_FOREACH(c, &w->connections, link) {
         if (c->exchange) {
             http_exchange_check(c);
-        } else if (w->server->draining || now_ms - c->idle_since_ms >= w->server->options.timeout_ms) {
+        } else if (now_ms - c->idle_since_ms >= idle_timeout_ms(c)) {
             (void)shutdown(c->fd, SHUT_RDWR);
         }
     }

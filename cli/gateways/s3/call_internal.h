@@ -12,6 +12,7 @@
 #include "cli/gateways/s3/body/md5_pool.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/gateway.h"
+#include "cli/gateways/stop/last_node.h"
 #include "node/base/container.h"
 
 /* The state of all threads. Each member is constant while they run, atomic, or has a mutex of its own. */
@@ -23,6 +24,7 @@ struct s3_shared {
     size_t thread_count;
     struct s3_config *configs[S3_THREADS_MAX];
     struct s3_config_progress config_progress;
+    struct gateway_stop stop;
     struct s3_keyring keyring;
     struct s3_metrics metrics;
     _Atomic uint64_t next_id, warned_ms;
@@ -36,11 +38,13 @@ struct s3_service {
     uv_loop_t *loop;
     struct shoal *shoal;
     struct s3_config *config;
+    struct last_node last_node;
     struct s3_signing_cache signing_keys;
 };
 
 /* Their context is a struct s3_service. */
 extern const struct http_handlers s3_api_handlers, s3_website_handlers;
+size_t s3_connection_count(const struct s3_shared *shared);
 
 struct s3_call {
     struct s3_request request;

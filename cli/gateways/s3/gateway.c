@@ -19,8 +19,6 @@
 #include "node/system/libc.h"
 #include "node/text/master_key_file.h"
 
-#define STOP_GRACE_MS 30000
-#define STOP_CHECK_MS 20
 #define HEAP_KEPT_MIB 16
 
 struct s3_thread {
@@ -33,31 +31,21 @@ struct s3_thread {
 struct s3_gateway {
     struct s3_shared shared;
     struct s3_thread *threads; /* shared.thread_count of them are open */
-    uv_signal_t interrupt, terminate, hangup;
-    uv_timer_t stop_timer;
-    uint64_t stop_at_ms; /* 0 while it serves */
+    uv_signal_t hangup;
 };
 
 /* ---- signals ----------------------------------------------------------------------------------------------------- */
 
-static void stop_check_due(uv_timer_t *timer) {
-    struct s3_gateway *g = timer->data;
-    if (g->shared.metrics.active_requests == 0 || uv_now(timer->loop) >= g->stop_at_ms) {
-        uv_stop(timer->loop);
+static void drain(void *ctx) {
+    const struct s3_shared *shared = ctx;
+    http_server_drain(shared->server);
+    if (shared->website_server) {
+        http_server_drain(shared->website_server);
     }
 }
 
-/* A second signal does not wait for the requests in progress. */
-static void stop_requested(uv_signal_t *handle, int signal) {
-    struct s3_gateway *g = handle->data;
-    (void)signal;
-    g->stop_at_ms = uv_now(handle->loop) + (g->stop_at_ms == 0 ? STOP_GRACE_MS : 0);
-    notify("STOPPING=1");
-    http_server_drain(g->shared.server);
-    if (g->shared.website_server) {
-        http_server_drain(g->shared.website_server);
-    }
-    (void)uv_timer_start(&g->stop_timer, stop_check_due, 0, STOP_CHECK_MS);
+static bool is_idle(void *shared) {
+    return s3_connection_count(shared) == 0;
 }
 
 static void reload_requested(uv_signal_t *handle, int signal) {
@@ -76,12 +64,6 @@ static void reload_requested(uv_signal_t *handle, int signal) {
         cli_error("s3: keeping the old master keys: %s: %s", path, cause);
     }
     sodium_memzero(&keys, sizeof(keys));
-}
-
-static void handle_signal(struct s3_gateway *g, uv_signal_t *handle, uv_signal_cb callback, int signal) {
-    CHECK(uv_signal_init(&g->threads[0].loop, handle) == 0);
-    handle->data = g;
-    CHECK(uv_signal_start(handle, callback, signal) == 0);
 }
 
 /* ---- threads ----------------------------------------------------------------------------------------------------- */
@@ -108,14 +90,17 @@ static bool open_loop(struct s3_gateway *g, struct shoal *handle) {
     }
     CHECK(uv_async_init(&thread->loop, &thread->stop, stop_loop) == 0);
 
+    shoal_set_gateway(handle, GATEWAY_NODE_WAIT_MS);
     g->shared.configs[index] = s3_config_open(handle, &thread->loop, &g->shared.config_progress, index == 0);
     g->shared.thread_count++;
     thread->service = (struct s3_service){
         .shared = &g->shared, .loop = &thread->loop, .shoal = handle, .config = g->shared.configs[index]};
+    last_node_open(&thread->service.last_node, &g->shared.stop, &thread->loop, handle);
     return true;
 }
 
 static void close_loop(struct s3_thread *thread) {
+    last_node_close(&thread->service.last_node);
     s3_config_close(thread->service.config);
     shoal_close(thread->service.shoal);
     uv_close((uv_handle_t *)&thread->stop, NULL);
@@ -163,11 +148,12 @@ done:
 static int serve(struct s3_gateway *g) {
     const struct s3_gateway_options *options = g->shared.options;
     const struct s3_service *first = &g->threads[0].service;
-    handle_signal(g, &g->interrupt, stop_requested, SIGINT);
-    handle_signal(g, &g->terminate, stop_requested, SIGTERM);
-    handle_signal(g, &g->hangup, reload_requested, SIGHUP);
-    CHECK(uv_timer_init(first->loop, &g->stop_timer) == 0);
-    g->stop_timer.data = g;
+    const struct gateway_stop_options stop = {
+        .limit_ms = GATEWAY_STOP_LIMIT_MS, .drain = drain, .is_idle = is_idle, .ctx = &g->shared};
+    gateway_stop_open(&g->shared.stop, first->loop, &stop);
+    CHECK(uv_signal_init(first->loop, &g->hangup) == 0);
+    g->hangup.data = g;
+    CHECK(uv_signal_start(&g->hangup, reload_requested, SIGHUP) == 0);
 
     struct s3_default_migration *migration = s3_default_migration_open(first->shoal, first->config, first->loop);
     struct s3_lifecycle_worker *lifecycle = s3_lifecycle_worker_open(first->shoal, first->config, first->loop);
@@ -183,10 +169,8 @@ static int serve(struct s3_gateway *g) {
     s3_delivery_close(g->shared.delivery);
     s3_lifecycle_worker_close(lifecycle);
     s3_default_migration_close(migration);
-    uv_close((uv_handle_t *)&g->interrupt, NULL);
-    uv_close((uv_handle_t *)&g->terminate, NULL);
+    gateway_stop_close(&g->shared.stop);
     uv_close((uv_handle_t *)&g->hangup, NULL);
-    uv_close((uv_handle_t *)&g->stop_timer, NULL);
     return exit_code;
 }
 

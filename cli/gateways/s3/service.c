@@ -19,12 +19,21 @@ static bool is_healthy(const struct s3_service *service) {
             return false;
         }
     }
-    return true;
+    return !gateway_is_leaving(&service->shared->stop);
+}
+
+size_t s3_connection_count(const struct s3_shared *shared) {
+    size_t count = http_server_connections(shared->server);
+    if (shared->website_server) {
+        count += http_server_connections(shared->website_server);
+    }
+    return count;
 }
 
 static void send_health(struct s3_call *c) {
+    gateway_note_health_check(&c->service->shared->stop);
     bool healthy = is_healthy(c->service);
-    const char *text = healthy ? "ok\n" : "the swarm is unreachable\n";
+    const char *text = healthy ? "ok\n" : "the swarm is unreachable, or the gateway is stopping\n";
     s3_add_header(&c->request, "Content-Type", "text/plain");
     s3_send_bytes(&c->request, healthy ? 200 : 503, text, strlen(text));
 }
@@ -32,10 +41,7 @@ static void send_health(struct s3_call *c) {
 static void send_metrics(struct s3_call *c) {
     struct buf text;
     buf_init(&text, METRICS_SIZE_MAX);
-    size_t connections = http_server_connections(c->service->shared->server);
-    if (c->service->shared->website_server) {
-        connections += http_server_connections(c->service->shared->website_server);
-    }
+    const size_t connections = s3_connection_count(c->service->shared);
     s3_metrics_write(&c->service->shared->metrics, connections, is_healthy(c->service), &text);
     s3_delivery_write_metrics(c->service->shared->delivery, &(struct prometheus){.out = &text});
     if (text.error) {
@@ -59,6 +65,7 @@ static void begin_request(struct http_request *http, struct s3_service *service,
     struct s3_request *r = &c->request;
     r->on_website = on_website;
     service->shared->metrics.active_requests++;
+    last_node_request_began(&service->last_node);
     http->note = "- - - - -";
     s3_add_header(r, "x-amz-request-id", r->id);
 
@@ -112,6 +119,7 @@ static void request_finished(struct http_request *http) {
     struct s3_call *c = http->data;
     struct s3_metrics *metrics = &c->service->shared->metrics;
     s3_metrics_count(metrics, c->request.route, c->error, http, (uv_hrtime() - http->started_ns) / 1000);
+    last_node_request_ended(&c->service->last_node, http->started_ns);
     s3_call_free(c);
     metrics->active_requests--;
 }

@@ -169,7 +169,6 @@ static void head_arrived(struct http_request *http, void *ctx) {
     struct web_request *r = web_request_new(service, http);
     http->data = r;
 
-    service->request_count++;
     r->path = without_base(http_arena_copy(&r->arena, http->target, strcspn(http->target, "?")), service->base_path);
     r->route = find_route(http->method, r->path);
     if (http->head_too_large) {
@@ -202,9 +201,7 @@ static ssize_t response_wanted(struct http_request *http, uint8_t *out, size_t s
 }
 
 static void request_finished(struct http_request *http) {
-    struct web_request *r = http->data;
-    r->service->request_count--;
-    web_request_free(r);
+    web_request_free(http->data);
 }
 
 const struct http_handlers web_http_handlers = {.head = head_arrived,

@@ -22,16 +22,16 @@ struct web_handle {
 };
 
 struct web_handles {
-    const struct shoal_open_options *options;
+    struct shoal *model;
     struct uv_loop_s *loop;
     LIST_HEAD(, web_handle) all;
     size_t count;
 };
 
-struct web_handles *web_handles_open(const struct shoal_open_options *options, struct uv_loop_s *loop) {
+struct web_handles *web_handles_open(struct shoal *model, struct uv_loop_s *loop) {
     struct web_handles *set = calloc(1, sizeof(*set));
     CHECK(set);
-    set->options = options;
+    set->model = model;
     set->loop = loop;
     return set;
 }
@@ -63,7 +63,7 @@ static int handle_open(struct web_handles *set, const char *key, struct web_hand
     if (set->count >= HANDLES_MAX) {
         return SHOAL_ERR_BUSY;
     }
-    int rc = shoal_open_for(set->options, key, &s);
+    int rc = shoal_open_like(set->model, key, &s);
     if (rc == 0) {
         rc = shoal_set_encryption(s, SHOAL_ENCRYPTION_SSE_WRITES);
     }

@@ -8,8 +8,8 @@
 
 struct web_handle;
 
-/* `options` give admin access, and must outlive the set. */
-struct web_handles *web_handles_open(const struct shoal_open_options *options, struct uv_loop_s *loop);
+/* `model` has admin access, and must outlive the set. */
+struct web_handles *web_handles_open(struct shoal *model, struct uv_loop_s *loop);
 /* All handles must have been released. */
 void web_handles_close(struct web_handles *set);
 /* Closes the handles that have been unused for a while. It must not run in a callback of an operation. */

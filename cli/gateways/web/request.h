@@ -52,7 +52,6 @@ struct web_service {
     const char *assets_dir; /* or NULL */
     uint64_t started_ms;    /* since 1970, by the swarm's clock */
     uint32_t own_node;      /* whose socket the dashboard uses; 0 with a login */
-    size_t request_count;   /* in progress */
     size_t zip_count;       /* likewise */
 };
 

@@ -7,6 +7,7 @@
 #include "cli/proc/notify.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
+#include "cli/gateways/stop/gateway_stop.h"
 #include "cli/gateways/web/attempts.h"
 #include "cli/gateways/web/dispatch.h"
 #include "cli/gateways/web/handles.h"
@@ -17,36 +18,28 @@
 #include "node/system/libc.h"
 
 #define SWEEP_MS 2000
-#define STOP_GRACE_MS 30000
-#define STOP_CHECK_MS 20
 #define HEAP_KEPT_MIB 16
 
 struct web_server {
     struct web_service service;
     struct http_server *http;
     uv_loop_t loop;
-    uv_signal_t interrupt, terminate;
+    struct gateway_stop stop;
     uv_timer_t timer;
-    uint64_t stop_at_ms; /* 0 while it serves */
 };
 
 static void timer_due(uv_timer_t *timer) {
     struct web_server *w = timer->data;
     web_handles_sweep(w->service.handles);
     web_scraper_sweep(w->service.scraper);
-    if (w->stop_at_ms != 0 && (w->service.request_count == 0 || uv_now(&w->loop) >= w->stop_at_ms)) {
-        uv_stop(&w->loop);
-    }
 }
 
-/* A second signal does not wait for the requests in progress. */
-static void stop_requested(uv_signal_t *handle, int signal) {
-    struct web_server *w = handle->data;
-    (void)signal;
-    w->stop_at_ms = uv_now(&w->loop) + (w->stop_at_ms == 0 ? STOP_GRACE_MS : 0);
-    notify("STOPPING=1");
-    http_server_drain(w->http);
-    (void)uv_timer_start(&w->timer, timer_due, 0, STOP_CHECK_MS);
+static void drain(void *http) {
+    http_server_drain(http);
+}
+
+static bool is_idle(void *http) {
+    return http_server_connections(http) == 0;
 }
 
 static void announce(const struct web_server *w, bool tls) {
@@ -62,17 +55,17 @@ static void announce(const struct web_server *w, bool tls) {
 
 static void serve(struct web_server *w, const struct web_options *options) {
     struct web_service *service = &w->service;
+    shoal_set_gateway(service->shoal, GATEWAY_NODE_WAIT_MS);
     service->sessions = web_sessions_new();
     service->attempts = web_attempts_new();
-    service->handles = web_handles_open(options->swarm, &w->loop);
+    service->handles = web_handles_open(service->shoal, &w->loop);
     service->monitor = web_monitor_open(service->shoal, &w->loop);
     service->scraper = web_scraper_new(service->shoal);
-    CHECK(uv_signal_init(&w->loop, &w->interrupt) == 0);
-    CHECK(uv_signal_init(&w->loop, &w->terminate) == 0);
+    const struct gateway_stop_options stop = {
+        .limit_ms = GATEWAY_STOP_LIMIT_MS, .drain = drain, .is_idle = is_idle, .ctx = w->http};
+    gateway_stop_open(&w->stop, &w->loop, &stop);
     CHECK(uv_timer_init(&w->loop, &w->timer) == 0);
-    w->interrupt.data = w->terminate.data = w->timer.data = w;
-    CHECK(uv_signal_start(&w->interrupt, stop_requested, SIGINT) == 0);
-    CHECK(uv_signal_start(&w->terminate, stop_requested, SIGTERM) == 0);
+    w->timer.data = w;
     CHECK(uv_timer_start(&w->timer, timer_due, SWEEP_MS, SWEEP_MS) == 0);
 
     announce(w, options->http.cert_path != NULL);
@@ -84,8 +77,7 @@ static void serve(struct web_server *w, const struct web_options *options) {
     web_handles_close(service->handles);
     web_sessions_free(service->sessions);
     web_attempts_free(service->attempts);
-    uv_close((uv_handle_t *)&w->interrupt, NULL);
-    uv_close((uv_handle_t *)&w->terminate, NULL);
+    gateway_stop_close(&w->stop);
     uv_close((uv_handle_t *)&w->timer, NULL);
 }
 

@@ -6,8 +6,7 @@
 #include "cli/lib/shoal.h"
 
 struct web_options {
-    struct http_options http;               /* without its handlers */
-    const struct shoal_open_options *swarm; /* those of the handle; each client gets another one with them */
+    struct http_options http; /* without its handlers */
     const char *const *hosts;
     size_t host_count;
     const char *base_path; /* "", or a path without a slash at its end */

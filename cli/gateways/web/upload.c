@@ -20,18 +20,14 @@ struct web_upload {
     const char *message;
 };
 
-/* Returns whether the step has succeeded. The dashboard keeps no copy of the body, so it cannot follow a failover. */
+/* Returns whether the step has succeeded. */
 static bool note_result(struct web_request *r, int rc) {
     struct web_upload *u = r->state;
-    if (rc < 0) {
-        u->failure = rc;
-        u->message = http_arena_printf(&r->arena, "%s", shoal_op_error(r->op));
-    } else if (rc == SHOAL_REWIND) {
-        u->failure = SHOAL_ERR_CLOSED;
-        u->message = "the node failed during the upload; upload the file again";
-    } else {
+    if (rc >= 0) {
         return rc == 0;
     }
+    u->failure = rc;
+    u->message = http_arena_printf(&r->arena, "%s", shoal_op_error(r->op));
     shoal_op_free(r->op);
     r->op = NULL;
     return false;
@@ -140,7 +136,6 @@ static void start_upload(struct web_request *r) {
         options = (struct shoal_change_options){.size = sizeof(options), .if_absent = true};
     }
     options.expected_size = r->http->body_size == HTTP_SIZE_UNKNOWN ? 0 : r->http->body_size;
-    options.rewindable = true;
     options.meta = type.value ? &type : NULL;
     options.meta_count = type.value ? 1 : 0;
     r->sink = write_body;

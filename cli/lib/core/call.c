@@ -213,14 +213,23 @@ static bool may_repeat(const struct client_call *call) {
     return call->params.effect != CLIENT_EFFECT_ONCE || !call->sent || call->deduplicated;
 }
 
+/* A watch does not wait, because its owner must learn that it no longer sees changes. */
+static bool waits_for_restart(const struct client_call *call) {
+    return retry_ms(call) == 0 && call->op.client->restart_wait_ms > 0 && !multiplex_is_watch(call->kind);
+}
+
 /* A client that has never reached a node is probably misconfigured, so it tries each node only once. A remote
  * node that turns it away may only have too many handshakes, and gets a few more attempts. */
-static bool has_attempts_left(const struct client_call *call) {
+static bool has_attempts_left(const struct client_call *call, int status) {
     const struct client *client = call->op.client;
     if (!client->has_connected && client->was_turned_away) {
         return call->failures < TURNED_AWAY_ROUNDS * client->node_count;
     }
-    if (!client->has_connected || retry_ms(call) == 0) {
+    const bool node_is_down = status == ERR_UNREACHABLE || status == ERR_CLOSED;
+    if (client->has_connected && node_is_down && waits_for_restart(call)) {
+        return client->now_ms - call->failed_ms < client->restart_wait_ms;
+    }
+    if (!client->has_connected || retry_ms(call) == 0 || call->kind == CLIENT_STOP_WATCH) {
         return call->failures < client->node_count;
     }
     uint32_t least = MIN(client->node_count, ATTEMPTS_MIN);
@@ -324,7 +333,7 @@ static void attempt_failed(struct client_call *call, int status, const char *mes
 
     bool retries;
     if (client_is_node_failure(status)) {
-        retries = has_attempts_left(call);
+        retries = has_attempts_left(call, status);
     } else {
         retries = call->failures < client->node_count;
     }
@@ -334,6 +343,15 @@ static void attempt_failed(struct client_call *call, int status, const char *mes
     }
     call->earlier_sent = call->sent;
     retry_after(call, backoff_ms(call));
+}
+
+/* The attempt has had no effect. The wait for a restart begins only when the node has exited. */
+static void leave_stopping_node(struct client_call *call) {
+    call->sent = call->earlier_sent;
+    if (waits_for_restart(call)) {
+        call->failed_ms = call->op.client->now_ms;
+    }
+    attempt_failed(call, ERR_UNREACHABLE, MULTIPLEX_STOPPING);
 }
 
 void client_call_note_progress(struct client_op *op) {
@@ -380,6 +398,12 @@ static bool is_plain_only(const struct client_call *call) {
 static void send_request(struct client_call *call) {
     struct client_channel *channel = &call->channel;
     bool has_stream = call->has_body || call->params.streams;
+    /* If the node exited instead of refusing this change, its outcome would be unknown. */
+    if (call->params.effect == CLIENT_EFFECT_ONCE && client_conn_may_end(channel->conn)) {
+        leave_stopping_node(call);
+        return;
+    }
+
     if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && channel->conn->plain) {
         /* This node would ignore the key. A node that restarts can seem old, so the next attempt negotiates again. */
         call->op.client->nodes[channel->node].plain_until_ms = 0;
@@ -479,6 +503,10 @@ static void handle_refusal(struct client_call *call) {
     const struct client_message *m = &call->refusal->message;
     if (m->u.result.status >= 0 || !err_known(m->u.result.status)) {
         client_op_fail_protocol(&call->op);
+        return;
+    }
+    if (multiplex_is_stop_refusal(m)) {
+        leave_stopping_node(call);
         return;
     }
     (void)snprintf(message, sizeof(message), "%.*s", (int)m->u.result.message.size, m->u.result.message.bytes);
@@ -683,6 +711,23 @@ void client_call_restart(struct client_op *op, const struct client_message *requ
     if (request) {
         set_request(call, request);
     }
+}
+
+bool client_call_request_outcome(struct client_op *op) {
+    struct client_call *call = call_of(op);
+    struct client_message request;
+    CHECK(call->kind == CLIENT_PUT);
+    if (!call->sent) {
+        return false;
+    }
+    CHECK(call->deduplicated && decode_request(call, &request) == 0);
+    struct buf frame = call->request; /* `request` points into it. */
+    buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_REQUEST_MAX);
+    call->kind = request.kind = CLIENT_PUT_OUTCOME;
+    call->params.streams = call->params.resumes = false;
+    client_call_restart(op, &request);
+    buf_release(&frame);
+    return true;
 }
 
 static int stream_state(const struct client_call *call) {

@@ -65,6 +65,9 @@ bool client_call_trusts_checksums(const struct client_op *op);
 bool client_call_needs_restart(const struct client_op *op);
 /* Continues after CLIENT_RESTART with another request of the same kind, or with the same one if `request` is NULL. */
 void client_call_restart(struct client_op *op, const struct client_message *request);
+/* Continues a PUT after CLIENT_RESTART without its content, to get the result of an attempt that was sent whole.
+ * Returns false, and does nothing, if there was none. */
+bool client_call_request_outcome(struct client_op *op);
 /* Restarts the count of failures and the time for retries, after progress that only the caller can recognize. */
 void client_call_note_progress(struct client_op *op);
 /* Treats the current attempt as failed with this status, for a failure that only the caller can recognize. */

@@ -209,7 +209,8 @@ static bool may_follow(const struct client_channel *channel, enum client_kind ki
 
 static bool is_last(const struct client_channel *channel, enum client_kind kind) {
     enum client_kind first = client_response_kind(channel->request);
-    bool has_several = first == CLIENT_HEAD || first == CLIENT_CHANGES || channel->request == CLIENT_COMMIT;
+    bool has_several =
+        first == CLIENT_HEAD || multiplex_is_watch(channel->request) || channel->request == CLIENT_COMMIT;
     return kind == CLIENT_RESULT || kind == CLIENT_END || !has_several;
 }
 
@@ -246,6 +247,7 @@ static int queue_response(struct client_conn *conn, struct client_frame *frame) 
         return ERR_PROTOCOL;
     }
 
+    conn->is_stopping |= multiplex_is_stop_refusal(&frame->message);
     pass_warning(channel, &frame->message);
     STAILQ_INSERT_TAIL(&channel->responses, frame, link);
     channel->queued += client_frame_credit(frame);
@@ -324,8 +326,11 @@ static void become_ready(struct client_conn *conn) {
 /* Whether a failed negotiation may lead to plain connections, as an old local node needs. A client that acts for
  * another must not use one: it cannot name that client there, and would have all rights. */
 static bool may_fall_back(const struct client_conn *conn) {
-    return !conn->client->has_seen_protocol_10 && !conn->client->nodes[conn->node].endpoint.remote &&
-           !conn->client->acts;
+    const struct client_endpoint *endpoint = &conn->client->nodes[conn->node].endpoint;
+    if (endpoint->remote || endpoint->origin != CLIENT_ENDPOINT_GIVEN) {
+        return false;
+    }
+    return !conn->client->has_seen_protocol_10 && !conn->client->acts;
 }
 
 /* Closes the connection. Its waiting channels attach again, to a plain connection if `plain`. */
@@ -346,6 +351,42 @@ static void negotiation_closed(struct client_conn *conn) {
         return;
     }
     reconnect(conn, is_second);
+}
+
+/* Returns whether the client may use this node; see enum client_endpoint_origin. `shown` is its swarm, or NULL. */
+static bool accept_swarm(const struct client_conn *conn, const uint8_t *shown) {
+    static const uint8_t unknown[SWARM_ID_SIZE];
+    struct client *client = conn->client;
+    if (shown && memcmp(client->swarm, unknown, sizeof(unknown)) != 0) {
+        return memcmp(shown, client->swarm, sizeof(client->swarm)) == 0;
+    }
+    if (client->nodes[conn->node].endpoint.origin == CLIENT_ENDPOINT_SPARE) {
+        return false;
+    }
+
+    if (shown) {
+        memcpy(client->swarm, shown, sizeof(client->swarm));
+    }
+    for (uint32_t i = 0; i < client->node_count; i++) {
+        client->nodes[i].endpoint.origin = i == conn->node ? CLIENT_ENDPOINT_FOUND : CLIENT_ENDPOINT_SPARE;
+    }
+    return true;
+}
+
+/* Nodes up to release 0.6.0 refuse SWARM_ID with ERR_VERSION. */
+static void check_swarm(struct client_conn *conn, const struct client_message *response) {
+    bool is_accepted = false;
+    conn->awaits_swarm = false;
+    if (response->kind == CLIENT_SWARM_ID_REPLY) {
+        is_accepted = accept_swarm(conn, response->u.swarm_id);
+    } else if (response->kind == CLIENT_RESULT && response->u.result.status == ERR_VERSION) {
+        is_accepted = accept_swarm(conn, NULL);
+    }
+    if (!is_accepted) {
+        client_conn_fail(conn, ERR_UNREACHABLE,
+                         "no running node of this machine is known to belong to the swarm in use; start one, or choose "
+                         "a node with -d");
+    }
 }
 
 /* Release 0.2.0 refuses MULTIPLEX with ERR_VERSION. */
@@ -396,9 +437,11 @@ static int handle_frame(struct client_conn *conn, struct client_frame *frame) {
     if (conn->state == CLIENT_CONN_READY && !is_control) {
         return queue_response(conn, frame);
     }
-    int rc;
+    int rc = 0;
     if (conn->state == CLIENT_CONN_READY) {
         rc = handle_control(conn, &frame->message);
+    } else if (conn->awaits_swarm) {
+        check_swarm(conn, &frame->message);
     } else {
         rc = finish_negotiation(conn, &frame->message);
     }
@@ -457,6 +500,10 @@ static void socket_connected(struct client_conn *conn) {
     }
 
     conn->state = CLIENT_CONN_NEGOTIATING;
+    conn->awaits_swarm = conn->client->nodes[conn->node].endpoint.origin != CLIENT_ENDPOINT_GIVEN;
+    if (conn->awaits_swarm) {
+        client_conn_send(conn, &(const struct client_message){.kind = CLIENT_SWARM_ID});
+    }
     memcpy(request.u.multiplex.session, conn->client->session, sizeof(request.u.multiplex.session));
     memcpy(request.u.multiplex.acts_for, conn->client->acts_for, sizeof(request.u.multiplex.acts_for));
     client_conn_send(conn, &request);

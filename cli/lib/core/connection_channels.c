@@ -34,6 +34,18 @@ struct client_channel *client_conn_channel(const struct client_conn *conn, uint6
     return conn->open[at];
 }
 
+bool client_conn_may_end(const struct client_conn *conn) {
+    if (!conn->is_stopping) {
+        return false;
+    }
+    for (size_t i = 0; i < conn->open_count; i++) {
+        if (conn->open[i]->request == CLIENT_STOP_WATCH && conn->open[i]->has_response) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void close_if_unused(struct client_conn *conn) {
     if (conn->node != conn->client->current && conn->open_count == 0 && TAILQ_EMPTY(&conn->waiting)) {
         conn->state = CLIENT_CONN_CLOSING;

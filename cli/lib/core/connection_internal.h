@@ -56,6 +56,8 @@ struct client_conn {
     enum client_conn_state state;
     uint32_t node;
     bool plain;
+    bool awaits_swarm; /* The response to SWARM_ID precedes that to MULTIPLEX. */
+    bool is_stopping;  /* Its node has refused a request for that reason. */
     bool is_separate;  /* as in struct client_call_params */
     uint64_t protocol; /* the node's newest socket protocol; 0 if that is before SOCKET_PROTOCOL_CHUNKS */
     void *socket;
@@ -90,6 +92,8 @@ struct client_conn {
 void client_conn_mark_output(struct client_conn *conn);
 /* Returns the open channel with this id, or NULL. */
 struct client_channel *client_conn_channel(const struct client_conn *conn, uint64_t id);
+/* Whether its node is stopping, and no longer waits for this client. */
+bool client_conn_may_end(const struct client_conn *conn);
 /* Takes a waiting or open channel off its connection. */
 void client_conn_remove_channel(struct client_channel *channel);
 /* Closes the connections that have no channel and get no new ones, apart from `kept`, which may be NULL. */

@@ -146,3 +146,19 @@ uint64_t client_skip_corrupt(struct client *client, bool skips) {
 uint64_t client_stale_age_ms(const struct client *client) {
     return client->stale_age_ms;
 }
+
+void client_set_gateway(struct client *client, uint64_t wait_ms) {
+    client->is_gateway = true;
+    client->restart_wait_ms = wait_ms;
+}
+
+bool client_take_after(struct client *client, const struct client *model) {
+    memcpy(client->swarm, model->swarm, sizeof(client->swarm));
+    client->has_connected = model->has_connected;
+    client->retry_ms = model->retry_ms;
+    client->is_gateway = model->is_gateway;
+    client->restart_wait_ms = model->restart_wait_ms;
+    client->stale = model->stale;
+    client->throttle.rate = model->throttle.rate;
+    return !model->acts;
+}

@@ -19,12 +19,20 @@ struct client_conn;
 struct client_credentials;
 struct client_op;
 
+/* A machine may have nodes of several swarms, and a client must stay in one of them. */
+enum client_endpoint_origin {
+    CLIENT_ENDPOINT_GIVEN, /* The user has chosen it. */
+    CLIENT_ENDPOINT_FOUND, /* The first of these that responds decides the swarm, and the others become spare. */
+    CLIENT_ENDPOINT_SPARE  /* It is used only if it shows the id of that swarm. */
+};
+
 /* One way to reach a node. */
 struct client_endpoint {
     char address[CLIENT_ENDPOINT_SIZE]; /* a data directory, or HOST:PORT if `remote`; only the driver interprets it */
     bool remote;
     bool by_hand; /* `remote`: the user has given the address, so it is never dropped, and it has no `id` */
-    uint8_t id[IDENTITY_PUBLIC_SIZE]; /* `remote`: the member that is expected there; any endpoint's is accepted */
+    uint8_t id[IDENTITY_PUBLIC_SIZE];   /* `remote`: the member that is expected there; any endpoint's is accepted */
+    enum client_endpoint_origin origin; /* unless `remote` */
 };
 
 /* A temporary file of the driver. It exists from a write until `discard`. The functions return false after an error. */
@@ -102,8 +110,12 @@ struct client_output {
 int client_new(const struct client_params *params, struct client **ret_client);
 /* Frees all operations and connections without an output. The driver closes its sockets. NULL is fine. */
 void client_free(struct client *client);
-uint64_t client_skip_corrupt(struct client *client, bool skips); /* as shoal_skip_corrupt */
-uint64_t client_stale_age_ms(const struct client *client);       /* as shoal_stale_age */
+uint64_t client_skip_corrupt(struct client *client, bool skips);  /* as shoal_skip_corrupt */
+uint64_t client_stale_age_ms(const struct client *client);        /* as shoal_stale_age */
+void client_set_gateway(struct client *client, uint64_t wait_ms); /* as shoal_set_gateway */
+/* Gives a new client with the endpoints of `model` its swarm, its retries and its limits. Returns false if the model
+ * acts for another client, because the new one would have more rights. */
+bool client_take_after(struct client *client, const struct client *model);
 
 void client_step(struct client *client, const struct client_event *event);
 /* Returns false when there is no output. */

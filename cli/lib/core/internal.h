@@ -42,10 +42,14 @@ struct client {
 
     struct client_node *nodes;
     uint32_t node_count;
-    uint32_t current;          /* the node that gets new requests */
-    bool has_seen_protocol_10; /* The swarm has a file system or a key, so all its nodes multiplex. */
-    bool has_connected;        /* to any node, at any time */
-    uint32_t slow_nodes;       /* liveness timeouts since the last timely PONG; each doubles the timeout (I14) */
+    uint32_t current;             /* the node that gets new requests */
+    bool has_seen_protocol_10;    /* The swarm has a file system or a key, so all its nodes multiplex. */
+    bool has_connected;           /* to any node, at any time */
+    uint32_t slow_nodes;          /* liveness timeouts since the last timely PONG; each doubles the timeout (I14) */
+    uint8_t swarm[SWARM_ID_SIZE]; /* of the endpoints that were found; zeros until one has shown it */
+
+    bool is_gateway;
+    uint64_t restart_wait_ms; /* replaces a `retry_ms` of 0 while the node is down */
 
     bool skips_corrupt;
     uint64_t corrupt_requests;

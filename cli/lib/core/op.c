@@ -29,7 +29,7 @@ void client_random(struct client *client, void *out, size_t size) {
 }
 
 bool client_may_retry(const struct client *client) {
-    return client->node_count > 1 || client->retry_ms > 0;
+    return client->node_count > 1 || client->retry_ms > 0 || client->restart_wait_ms > 0;
 }
 
 bool client_is_node_failure(int status) {

@@ -42,6 +42,7 @@ struct client_put {
     uint64_t resent; /* of the stash, in the current attempt */
     bool written;    /* the caller has written something */
     bool ended, end_sent;
+    bool awaits_outcome;       /* The call has continued without the content. */
     struct system_part system; /* for the END; it points into `system_bytes` */
     struct buf system_bytes;
     struct client_message result;
@@ -113,11 +114,14 @@ static int fail_for_stash(struct client_put *p, int status) {
 }
 
 /* Prepares the upload for another node. The content comes from the stash if that has all of it. Otherwise the caller
- * must write it again, and the upload fails if the caller cannot rewind. */
+ * must write it again. If the caller cannot rewind, only an attempt that was complete can still succeed. */
 static void restart(struct client_put *p) {
     if (p->written && !p->keeps && !p->rewindable) {
-        client_op_fail(&p->op, ERR_CLOSED,
-                       "put: the node failed, and the content cannot be read again for another node; retry");
+        p->awaits_outcome = client_call_request_outcome(p->call);
+        if (!p->awaits_outcome) {
+            client_op_fail(&p->op, ERR_CLOSED,
+                           "put: the node failed, and the content cannot be read again for another node; retry");
+        }
         return;
     }
 
@@ -202,6 +206,9 @@ static void call_ended(struct client_put *p) {
     CHECK(rc == 0);
     p->result = *result;
     p->result.u.result.sent = p->sent_bytes;
+    if (p->awaits_outcome) {
+        p->result.u.result.size = p->size; /* The node does not know it if the version has been replaced. */
+    }
     client_op_finish(&p->op);
 }
 
@@ -258,10 +265,12 @@ static int caller_state(struct client_put *p) {
     return CLIENT_PENDING;
 }
 
-/* Copies sent bytes into the stash. If they do not fit, the upload continues, but cannot fail over any more. */
+/* Copies sent bytes into the stash. If they do not fit, the upload continues, but cannot fail over any more.
+ * A gateway has many uploads, and keeps only the bytes that may precede the refusal of a stopping node. */
 static void keep_for_retry(struct client_put *p, const uint8_t *bytes, size_t size) {
     CHECK(p->resent == p->stash.size);
-    if (p->stash.size + size > CLIENT_PUT_KEPT_MAX) {
+    const uint64_t kept_max = p->op.client->is_gateway ? MULTIPLEX_INITIAL_CREDIT : CLIENT_PUT_KEPT_MAX;
+    if (p->stash.size + size > kept_max) {
         drop_stash(p);
         return;
     }
@@ -408,7 +417,7 @@ static bool keep_request(struct client_put *p, const struct client_message *requ
 /* Gathering costs a copy. Content that exists already needs it only among many uploads, which may be written in turns.
  * A gateway must not buffer for its users. */
 static bool should_gather(const struct client *client, const struct client_message *request, bool rewindable) {
-    const bool content_exists = rewindable || request->u.put.size != CLIENT_SIZE_UNKNOWN;
+    const bool content_exists = rewindable || client->is_gateway || request->u.put.size != CLIENT_SIZE_UNKNOWN;
     const bool is_of_gateway = request->u.put.as_object || (content_exists && request->u.put.upload.part > 0);
     return !is_of_gateway && (!content_exists || client->put_streams >= STREAMS_FEW);
 }

@@ -322,3 +322,46 @@ TEST(a_put_is_not_sent_if_the_default_encryption_is_unreadable, setup, teardown)
     assert_int_equal(op->status, ERR_DAMAGED);
     assert_int_equal(f->last.kind, CLIENT_BUCKET_KEY);
 }
+
+/* ---- the nodes of one machine ------------------------------------------------------------------------------------ */
+
+static void find_two_nodes(struct fixture *f, enum client_endpoint_origin second) {
+    const struct client_endpoint endpoints[] = {{.address = "a", .origin = CLIENT_ENDPOINT_FOUND},
+                                                {.address = "b", .origin = second}};
+    client_free(f->client);
+    assert_int_equal(client_new(&(const struct client_params){.endpoints = endpoints, .endpoint_count = 2}, &f->client),
+                     0);
+    assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
+}
+
+/* Returns whether a node of this swarm gets the request. 0 stands for a node of release 0.6.0, which shows none. */
+static bool uses_node_of(struct fixture *f, uint8_t swarm) {
+    assert_int_equal(f->before.kind, CLIENT_SWARM_ID);
+    if (swarm == 0) {
+        (void)node_refuses(f, ERR_VERSION);
+    } else {
+        (void)node_sends(f, &(const struct client_message){.kind = CLIENT_SWARM_ID_REPLY, .u.swarm_id = {swarm}});
+    }
+    if (f->call->status == CLIENT_PENDING) {
+        (void)node_sends(
+            f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.size = SOCKET_PROTOCOL_NEWEST});
+    }
+    return f->last.kind == CLIENT_STAT;
+}
+
+TEST(a_client_moves_only_to_a_node_that_shows_its_swarm, setup, teardown) {
+    for (uint8_t first = 0; first <= 1; first++) {
+        for (uint8_t second = 0; second <= 2; second++) {
+            find_two_nodes(*state, CLIENT_ENDPOINT_FOUND);
+            assert_true(uses_node_of(*state, first));
+            (void)node_closes(*state);
+            assert_int_equal(uses_node_of(*state, second), first == 1 && second == 1);
+        }
+    }
+}
+
+TEST(a_spare_node_never_decides_the_swarm, setup, teardown) {
+    find_two_nodes(*state, CLIENT_ENDPOINT_SPARE);
+    (void)node_refuses(*state, ERR_BUSY);
+    assert_false(uses_node_of(*state, 1));
+}

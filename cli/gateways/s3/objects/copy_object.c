@@ -213,6 +213,7 @@ static void read_source(struct s3_request *r, struct s3_copy *c, enum s3_algorit
     }
 
     if (c->rewrites) {
+        c->target.options.rewindable = true;
         s3_writer_start(&c->writer, r, &c->target.options, c->target.cipher, c->range.length);
         s3_follow(r, c->writer.op, streams_advanced);
     }

@@ -210,9 +210,7 @@ static void report_conflict(struct s3_request *r) {
 
 void s3_target_failed(struct s3_request *r, struct shoal_op *op, int status, s3_step *retry) {
     struct s3_target *t = r->state;
-    if (status == SHOAL_REWIND) {
-        s3_failf(r, S3_ServiceUnavailable, "A node has failed during the upload; retry.");
-    } else if (status == SHOAL_ERR_NOT_FOUND && t->options.part > 0) {
+    if (status == SHOAL_ERR_NOT_FOUND && t->options.part > 0) {
         s3_fail(r, S3_NoSuchUpload);
     } else if (status != SHOAL_ERR_PRECONDITION) {
         s3_fail_op(r, op, status);

@@ -5,12 +5,9 @@
 
 #include "crypto/errors.h"
 
-/* A put that is not rewindable keeps up to 4 MiB for a failover, which would add up over many connections. S3 clients
- * retry by themselves. */
 void s3_writer_start(struct s3_writer *w, struct s3_request *r, const struct shoal_change_options *options,
                      struct s3_cipher *cipher, uint64_t size) {
     struct shoal_change_options o = *options;
-    o.rewindable = true;
     if (size == S3_SIZE_UNKNOWN || size == 0) {
         o.expected_size = 0;
     } else if (cipher) {

@@ -16,8 +16,7 @@ struct s3_writer {
 void s3_writer_start(struct s3_writer *w, struct s3_request *r, const struct shoal_change_options *options,
                      struct s3_cipher *cipher, uint64_t size);
 
-/* These return 0, SHOAL_PENDING or an error of the operation. SHOAL_REWIND means that the node has failed: the
- * content is gone, so the client must send it again. */
+/* These return 0, SHOAL_PENDING or an error of the operation. With the option `rewindable`, also SHOAL_REWIND. */
 int s3_writer_write(struct s3_writer *w, const uint8_t *bytes, size_t size, size_t *ret_taken);
 /* Commits the put. Call it again after SHOAL_PENDING. */
 int s3_writer_finish(struct s3_writer *w, const struct shoal_system *system);
