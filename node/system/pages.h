@@ -5,8 +5,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Whether a mapped page of a file is known to be in memory. */
+/* Whether a mapped page of a file is known to be in memory, or known not to be. */
 bool sys_page_is_cached(const void *at);
+bool sys_page_is_absent(const void *at);
 void sys_page_prefetch(const void *at);
 /* Lets the kernel evict the neighbours of these mapped pages without them. */
 void sys_pages_isolate(const void *at, size_t size);

@@ -399,7 +399,7 @@ static int drain_step(struct span_store *s, uint64_t step_bytes) {
 /* Without holes, the target returns its free pages only when it has been replaced, which must not wait for a write. */
 static int retire_step(struct span_store *s, uint64_t step_bytes) {
     (void)step_bytes;
-    if (sys_has_holes() || s->target == s->home) {
+    if (sys_has_holes() || s->target == s->home || s->target->spare_bytes <= SPAN_SPARE_MIN) {
         return 0;
     }
     return span_choose_target(s);

@@ -167,7 +167,7 @@ static int lmdb_txn_get(struct txn *base, enum txn_table table, struct slice key
  */
 static void read_ahead(struct lmdb_txn *t, enum txn_table table, MDB_val key, MDB_val stored) {
     MDB_cursor *cursor;
-    if (sys_page_is_cached(stored.mv_data)) {
+    if (!sys_page_is_absent(stored.mv_data)) {
         return;
     }
     if (mdb_cursor_open(t->txn, t->store->tables[table], &cursor) != 0) {

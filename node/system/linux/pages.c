@@ -21,6 +21,11 @@ bool sys_page_is_cached(const void *at) {
     return mincore(page_of(at), 1, &cached) == 0 && (cached & 1);
 }
 
+bool sys_page_is_absent(const void *at) {
+    unsigned char cached = 1;
+    return mincore(page_of(at), 1, &cached) == 0 && !(cached & 1);
+}
+
 void sys_page_prefetch(const void *at) {
     (void)madvise(page_of(at), 1, MADV_WILLNEED);
 }

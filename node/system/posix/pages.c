@@ -8,6 +8,11 @@ bool sys_page_is_cached(const void *at) {
     return false;
 }
 
+bool sys_page_is_absent(const void *at) {
+    (void)at;
+    return false;
+}
+
 void sys_page_prefetch(const void *at) {
     (void)at;
 }
