@@ -201,7 +201,7 @@ prepare() {
         check | http | release) [ -n "$release_built" ] || { build release checked && release_built=yes; } ;;
         windows)
             sh cli/packaging/windows/libraries.sh && build windows checked &&
-                { [ -n "$release_built" ] || build release shoal; }
+                build release shoal && build release shoal-simnet
             ;;
         core) build core checked ;;
         tsan) build tsan threaded ;;

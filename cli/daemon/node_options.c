@@ -294,7 +294,7 @@ const struct cli_option node_option_table[] = {
      SETTING(read_zone, 0)},
     {"role", 0, "ROLE",
      "Run as 'steady' (default), as 'part-time' on a machine that is often away, or as 'witness' on a small one that "
-     "only completes the quorum of two others.",
+     "only completes the quorum of two others. On Windows and macOS, --join defaults to 'part-time'.",
      SETTING(read_role, 0)},
     {"host", 0, "NAME",
      "Name the machine (default: a hash of /etc/machine-id). Replicas go to different hosts while there are enough. "

@@ -1,6 +1,7 @@
 /* The contract of node/port/net.h. Both ends of every connection belong to this node. */
 #include "crypto/count_of.h"
 #include "tests/port/world.h"
+#include "tests/unit/linux_forms.h"
 #include "tests/unit/net_ends.h"
 
 struct fixture {
@@ -97,6 +98,7 @@ TEST(a_reader_that_pauses_holds_the_writer_back, set_up, tear_down) {
 }
 
 TEST(a_reader_that_stalls_does_not_lengthen_the_round_trip, set_up, tear_down) {
+    need_linux_forms();
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_PAUSED);

@@ -9,6 +9,15 @@
 
 #include "crypto/count_of.h"
 
+#ifdef _WIN32
+/* Windows cannot fork, so a test that needs a child skips itself. */
+#define child_fork() (skip(), -1)
+#define waitpid(pid, ret_status, options) (*(ret_status) = -1)
+#define WIFEXITED(status) false
+#define WEXITSTATUS(status) (status)
+#else
+#include <sys/wait.h>
+
 /*
  * As fork, but a child that faults dies. Otherwise cmocka's signal handlers would run the next test in the child, which
  * would fork again.
@@ -21,5 +30,6 @@ static inline pid_t child_fork(void) {
     }
     return pid;
 }
+#endif
 
 #endif

@@ -5,7 +5,7 @@ add_custom_target(checked)
 add_dependencies(checked product)
 
 add_library(test_runner STATIC ${tests}/unit/test.c ${tests}/unit/test_main.c ${tests}/windows/ftw.c)
-target_include_directories(test_runner SYSTEM PUBLIC ${tests}/windows/include)
+target_include_directories(test_runner PUBLIC ${tests}/windows/include)
 target_link_libraries(test_runner PUBLIC shoal_crypto PkgConfig::CMOCKA PRIVATE shoal_options)
 
 # Each source is a path below tests/unit, without its suffix.
@@ -22,6 +22,16 @@ endfunction()
 
 shoal_unit_tests(shoal_base base/test_codec base/test_libc ../windows/test_pipe)
 shoal_unit_tests(shoal_cli tree/test_cli_plan tree/test_cli_tree tree/test_cli_volume)
+shoal_unit_tests(shoal_uv base/test_system_threads store/test_chunk_forms store/test_chunks store/test_disk_budget store/test_heap
+                 store/test_store store/test_store_corruption store/test_store_log store/test_store_structure
+                 wire/test_command wire/test_frame wire/test_wire_client wire/test_wire_peer wire/test_wire_raft)
+
+# The simulator runs one seed at a time here, with its stores in memory.
+set_property(SOURCE simnet/runner/minimize.c simnet/runner/pool.c simnet/world/lmdb_file.c simnet/world/scratch.c
+             PROPERTY HEADER_FILE_ONLY ON)
+target_sources(shoal-simnet PRIVATE ${tests}/windows/simnet_absent.c)
+add_executable(close_console ${tests}/windows/close_console.c)
+add_dependencies(checked shoal-simnet close_console)
 
 file(GLOB scripts CONFIGURE_DEPENDS ${tests}/windows/test_*.sh)
 foreach(script ${scripts})

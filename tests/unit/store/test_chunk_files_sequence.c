@@ -9,6 +9,7 @@
 #include "node/base/buf.h"
 #include "node/store/chunk_files/chunks.h"
 #include "node/store/repair/pages_internal.h"
+#include "tests/unit/linux_forms.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
 
@@ -165,6 +166,7 @@ TEST(a_filling_disk_reuses_pages, setup, teardown) {
 }
 
 TEST(a_full_disk_gets_the_unused_pages_without_a_commit, setup, teardown) {
+    need_linux_forms();
     struct sequence_fixture *f = *state;
     (void)put_chunks(f, 12, CHUNK_STORED_MAX);
     const uint64_t before = store_spare_bytes(f->store);
@@ -173,12 +175,14 @@ TEST(a_full_disk_gets_the_unused_pages_without_a_commit, setup, teardown) {
 }
 
 TEST(values_leave_the_page_cache_and_the_tree_stays, setup, teardown) {
+    need_linux_forms();
     (void)put_chunks(*state, 22, CHUNK_STORED_MAX);
     assert_in_range(seen.evicted_bytes, 12 * MIB, 21 * MIB);
     assert_int_equal(seen.evicted_tree_pages, 0);
 }
 
 TEST(the_next_file_appends_and_evicts_too, setup, teardown) {
+    need_linux_forms();
     (void)put_chunks(*state, 30, CHUNK_STORED_MAX);
     seen.evicted_bytes = 0;
     assert_int_equal(put_chunks(*state, 22, CHUNK_STORED_MAX), 0);

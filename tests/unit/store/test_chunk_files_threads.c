@@ -17,6 +17,8 @@
 #include "node/store/format.h"
 #include "node/store/inspect.h"
 #include "node/store/chunk_files/span_internal.h"
+#include "node/system/disk.h"
+#include "tests/unit/linux_forms.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
 
@@ -164,10 +166,15 @@ static int settle(struct files *f) {
     return ERR_BUSY;
 }
 
+/* The home file gets its chunks as in an older swarm, because a system without holes would leave it empty. */
 static void fill_files(struct files *f, uint32_t count) {
+    struct span_store *s = (struct span_store *)f->store;
+    const enum span_layout allowed = s->allowed;
     for (uint32_t i = 0; i < count; i++) {
+        s->allowed = i == 0 && !sys_has_holes() ? SPAN_ONE_FILE : allowed;
         set_chunks(f, i * PER_FILE, PER_FILE, true);
     }
+    s->allowed = allowed;
     assert_int_equal(settle(f), 0);
 }
 
@@ -226,6 +233,7 @@ static unsigned format_of(const struct files *f) {
 }
 
 TEST(a_fragmented_file_is_left_once_that_is_allowed, setup, teardown) {
+    need_linux_forms();
     struct files *f = *state;
     f->options.file_bytes = f->options.map_size;
     reopen(f);
@@ -578,6 +586,21 @@ TEST(idle_files_give_way_when_descriptors_run_out, setup, teardown) {
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
 }
 
+TEST(a_system_without_holes_returns_the_space_of_its_only_target, setup, teardown) {
+    struct files *f = *state;
+    if (sys_has_holes()) {
+        skip();
+    }
+    f->options.file_bytes = 64u << 20;
+    reopen(f);
+    store_span_allow(f->store, SPAN_SUMMARIZED);
+    set_chunks(f, 0, 400, true);
+    set_chunks(f, 10, 390, false);
+    assert_int_equal(settle(f), 0);
+    assert_true(store_spare_bytes(f->store) < 10 * CHUNK_BYTES);
+    expect_chunks(f);
+}
+
 static uint64_t no_free_bytes(const void *owner) {
     (void)owner;
     return 0;
@@ -591,12 +614,13 @@ TEST(a_full_disk_gets_space_without_a_copy, setup, teardown) {
     set_chunks(f, PER_FILE + 1, 2 * PER_FILE - 1, false);
     assert_int_equal(settle(f), 0);
     assert_true(exists(f, "1") && !exists(f, "2") && !exists(f, "4"));
-    assert_true(store_spare_bytes(f->store) < 3 * CHUNK_BYTES);
+    assert_true(!sys_has_holes() || store_spare_bytes(f->store) < 3 * CHUNK_BYTES);
     expect_chunks(f);
 }
 
 TEST(a_full_disk_gets_the_space_of_one_chunk_in_each_file, setup, teardown) {
     struct files *f = *state;
+    need_linux_forms();
     const uint32_t files = 32;
     fill_files(f, files);
     f->options.free_bytes = no_free_bytes;
@@ -629,6 +653,7 @@ static void perforate(struct files *f) {
 
 TEST(earlier_holes_are_not_checked_again, setup, teardown) {
     struct files *f = *state;
+    need_linux_forms();
     perforate(f);
     set_chunks(f, 200, 10, false);
     checked_runs = 0;
@@ -640,6 +665,7 @@ TEST(earlier_holes_are_not_checked_again, setup, teardown) {
 
 TEST(holes_that_a_failed_commit_has_filled_are_punched_again, setup, teardown) {
     struct files *f = *state;
+    need_linux_forms();
     static const uint8_t bytes[CHUNK_BYTES] = {1};
     perforate(f);
     struct txn *t = begin(f->store, true);
@@ -659,6 +685,7 @@ TEST(holes_that_a_failed_commit_has_filled_are_punched_again, setup, teardown) {
 
 TEST(without_holes_one_file_serves_deletions_from_its_free_pages, setup, teardown) {
     struct files *f = *state;
+    need_linux_forms();
     struct stat before, after;
     has_holes = false;
     reopen(f);
@@ -678,6 +705,7 @@ TEST(without_holes_one_file_serves_deletions_from_its_free_pages, setup, teardow
 
 TEST(without_holes_many_files_open_only_for_reading, setup, teardown) {
     struct files *f = *state;
+    need_linux_forms();
     fill_files(f, 4);
     close_store(f);
     has_holes = false;

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#ifndef _WIN32
 #include <sys/syscall.h>
+#endif
 #include <unistd.h>
 
 #include "crypto/count_of.h"
@@ -251,6 +253,7 @@ TEST(test_a_reader_finds_a_chunk_that_moves_to_an_earlier_file, setup, teardown)
     expect_held(f, CHUNK_SHARD);
 }
 
+#ifndef _WIN32
 static int syncs_left = -1; /* before one fails */
 
 /* LMDB calls this one instead of the C library's. */
@@ -282,6 +285,7 @@ TEST(test_a_crash_between_two_files_leaves_a_copy, setup, teardown) {
     assert_int_equal(chunk_next(f->txn, NULL, &next), 0);
     assert_false(digest_equal(&next, &chunk));
 }
+#endif
 
 TEST(test_a_missing_file_is_reported, setup, teardown) {
     struct forms *f = *state;
@@ -290,8 +294,10 @@ TEST(test_a_missing_file_is_reported, setup, teardown) {
     replace(f, CHUNK_WHOLE);
     commit(f);
     (void)snprintf(second, sizeof(second), "%s/1", f->directory);
+    store_abort(f->txn);
+    store_close(f->store);
     scratch_remove(second);
-    reopen(f);
+    open_store(f);
     assert_non_null(strstr(f->report.text, second));
     assert_true(f->report.range_count > 0);
     assert_int_equal(chunk_has(f->txn, &chunk), ERR_NOT_FOUND);

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#ifndef _WIN32
 #include <sys/syscall.h>
+#endif
 #include <unistd.h>
 
 #include "crypto/count_of.h"
@@ -273,6 +275,7 @@ TEST(test_headers) {
 
 /* ---- an unreadable sector ---------------------------------------------------------------------------------------- */
 
+#ifndef _WIN32
 static bool sector_breaks; /* the next large read fails */
 static off_t broken = -1;  /* the offset of that read */
 
@@ -312,3 +315,4 @@ TEST(test_an_unreadable_piece_is_a_corrupt_copy, setup_lmdb, teardown) {
     assert_memory_equal(p->read, p->stored, CHUNK_STORED_MAX);
     broken = -1;
 }
+#endif

@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#ifndef _WIN32
 #include <sys/mman.h>
+#endif
 #include <unistd.h>
 
 #include "crypto/count_of.h"
@@ -260,6 +262,7 @@ TEST(removals_alone_give_space_back, setup, teardown) {
     assert_true(store_used_bytes(w->store) < 2 * KEYS / 2 * 1100 + HEAP_GARBAGE_MIN + (2u << 20));
 }
 
+#ifndef _WIN32
 /*
  * Protects the mapped pages of a large value, as if the disk could not read them. The first page is left out, because
  * opening the store reads it.
@@ -311,6 +314,7 @@ TEST(large_values_are_not_touched_in_the_map, setup, teardown) {
     assert_true(store_used_bytes(w->store) < used);
     check_committed(w, &m);
 }
+#endif
 
 /* ---- corruption, written with LMDB directly ---------------------------------------------------------------------- */
 

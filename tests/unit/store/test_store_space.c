@@ -13,6 +13,7 @@
 #include "node/base/buf.h"
 #include "node/store/file_system.h"
 #include "node/store/store.h"
+#include "tests/unit/linux_forms.h"
 #include "tests/unit/test.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
@@ -192,6 +193,7 @@ TEST(test_scattered_removals_stay_within_their_space, setup, teardown) {
 }
 
 TEST(test_a_waiting_commit_gets_the_pages_that_a_reader_releases, setup, teardown) {
+    need_linux_forms();
     struct place *p = *state;
     fill_with_small_rows(p, MIB);
     disk.reader = begin(p->store, false);
@@ -204,6 +206,7 @@ TEST(test_a_waiting_commit_gets_the_pages_that_a_reader_releases, setup, teardow
 
 /* The transaction has taken free pages, which are punched again while it waits. */
 TEST(test_a_commit_into_holes_gets_the_blocks_of_the_headroom, setup, teardown) {
+    need_linux_forms();
     struct place *p = *state;
     fill_with_small_rows(p, 16 * MIB);
     change_small_rows(p, false, SMALL_ROWS, 1, UINT64_MAX);

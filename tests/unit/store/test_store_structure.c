@@ -11,7 +11,6 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "crypto/count_of.h"
@@ -425,6 +424,7 @@ static void corruption_free_list(struct world *w) {
     write_file(w, w->whole, w->size);
 }
 
+#ifndef _WIN32
 static void limit_files(rlim_t bytes) {
     struct rlimit limit;
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &limit), 0);
@@ -446,6 +446,7 @@ TEST(a_corrupt_store_waits_for_free_space, setup, teardown) {
     assert_true(w->report.copied);
     assert_int_equal(check_rows(w), 0);
 }
+#endif
 
 /* It is reported until store_settle, whatever happens to the process that emptied it. */
 TEST(a_store_that_began_empty_is_reported_again, setup, teardown) {

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "node/store/journal/wal_files.h"
+#include "tests/unit/linux_forms.h"
 #include "tests/unit/scratch.h"
 
 #define FILE_BYTES (1u << 20)
@@ -41,6 +42,7 @@ static int teardown(void **state) {
 }
 
 TEST(a_small_record_initializes_the_next_blocks, setup, teardown) {
+    need_linux_forms();
     struct log_directory *d = *state;
     struct statfs fs;
     assert_int_equal(fstatfs(d->fd, &fs), 0);
