@@ -248,21 +248,54 @@ struct shoal_op *shoal_yield(struct shoal *s, bool cancels) {
     return request(s, "yield", &message, CLIENT_EFFECT_ONCE, refusal);
 }
 
-struct shoal_op *shoal_lost_return(struct shoal *s, const struct shoal_lost *lost, const void *bytes, size_t size,
-                                   uint8_t shards) {
-    struct client_message message = {.kind = CLIENT_CHUNK_RETURN, .u.chunk_return.shards = shards};
+static struct shoal_op *request_with_chunk(struct shoal *s, const struct client_message *message, const void *bytes,
+                                           size_t size) {
     struct shoal_op *op = lib_begin(s, &admin_family);
     if (!op) {
         return NULL;
     }
-    memcpy(&message.u.chunk_return.chunk.digest, &lost->chunk, sizeof(lost->chunk));
-    memcpy(message.u.chunk_return.chunk.version, &lost->version, sizeof(lost->version));
-    ((struct lib_admin_op *)op)->kind = message.kind;
-    const struct client_call_params params = {.request = &message,
+    ((struct lib_admin_op *)op)->kind = message->kind;
+    const struct client_call_params params = {.request = message,
                                               .verb = "reclaim",
                                               .effect = CLIENT_EFFECT_NONE,
                                               .body_bytes = &(const struct space_bytes){bytes, size}};
     return lib_started(op, client_call(op->handle->core, NULL, &params));
+}
+
+struct shoal_op *shoal_lost_return(struct shoal *s, const struct shoal_lost *lost, const void *bytes, size_t size,
+                                   uint8_t shards) {
+    struct client_message message = {.kind = CLIENT_CHUNK_RETURN, .u.chunk_return.shards = shards};
+    memcpy(&message.u.chunk_return.chunk.digest, &lost->chunk, sizeof(lost->chunk));
+    memcpy(message.u.chunk_return.chunk.version, &lost->version, sizeof(lost->version));
+    return request_with_chunk(s, &message, bytes, size);
+}
+
+struct shoal_op *shoal_chunk_find(struct shoal *s, const struct shoal_digest *chunk, const void *bytes, size_t size,
+                                  uint8_t shards) {
+    struct client_message message = {.kind = CLIENT_CHUNK_FIND, .u.chunk_return.shards = shards};
+    memcpy(&message.u.chunk_return.chunk.digest, chunk, sizeof(*chunk));
+    return request_with_chunk(s, &message, bytes, size);
+}
+
+static int take_chunk(struct shoal_op *op, void *out) {
+    TRY(take_response(op, CLIENT_CHUNK_FIND));
+    const struct client_message *response = ((struct lib_admin_op *)op)->response;
+    *(struct space_bytes *)out = (struct space_bytes){response->u.data.bytes, response->u.data.size};
+    return 0;
+}
+
+int shoal_chunk_find_result(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
+    struct space_bytes chunk;
+    TRY(lib_wait(op, &admin_family, take_chunk, &chunk));
+    *ret_bytes = chunk.bytes;
+    *ret_size = chunk.size;
+    return 0;
+}
+
+struct shoal_op *shoal_chunk_used(struct shoal *s, const struct shoal_digest *chunk) {
+    struct client_message message = {.kind = CLIENT_CHUNK_USED};
+    memcpy(&message.u.chunk_return.chunk.digest, chunk, sizeof(*chunk));
+    return request(s, "reclaim", &message, CLIENT_EFFECT_NONE, NULL);
 }
 
 /* ---- the replica count ------------------------------------------------------------------------------------------ */

@@ -125,6 +125,13 @@ int shoal_lost_next(struct shoal_op *op, const struct shoal_lost **ret_lost); /*
  * fails with SHOAL_ERR_NOT_FOUND if these and the replicas' shards are too few. */
 struct shoal_op *shoal_lost_return(struct shoal *s, const struct shoal_lost *lost, const void *bytes, size_t size,
                                    uint8_t shards);
+/* Reads a chunk with its header, even if no version needs it any more. `bytes` hold `shards` further shards, or
+ * nothing. SHOAL_ERR_NOT_FOUND. This and shoal_chunk_used need admin access, and a node of release 0.7.0. */
+struct shoal_op *shoal_chunk_find(struct shoal *s, const struct shoal_digest *chunk, const void *bytes, size_t size,
+                                  uint8_t shards);
+int shoal_chunk_find_result(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size);
+/* Fails with SHOAL_ERR_NOT_FOUND unless some version needs the chunk. */
+struct shoal_op *shoal_chunk_used(struct shoal *s, const struct shoal_digest *chunk);
 
 #define SHOAL_MAINTENANCE_MAX_MS 86400000
 enum shoal_node_action {

@@ -77,6 +77,17 @@ static void chunk_rebuilt(void *ctx, int status, uint8_t *stored, size_t size) {
     }
 }
 
+struct fetch *reclaim_fetch(struct chunks *c, const struct digest *digest, const struct buf *shards, unsigned count,
+                            fetch_cb *cb, void *ctx) {
+    CHECK(count <= SHARD_K_MAX && count <= shards->size);
+    struct fetch *fetch = fetch_begin(c, digest, FETCH_READ, cb, ctx);
+    for (size_t i = 0; i < count; i++) {
+        const size_t size = shards->size / count;
+        fetch_add_shard(fetch, shards->bytes + i * size, size);
+    }
+    return fetch;
+}
+
 int reclaim_begin(struct chunks *c, const struct reclaim_params *params, const struct buf *bytes,
                   struct reclaim **ret_reclaim) {
     TRY(bytes->error);
@@ -96,11 +107,7 @@ int reclaim_begin(struct chunks *c, const struct reclaim_params *params, const s
         }
         return rc;
     }
-    const size_t size = bytes->size / params->shards;
-    struct fetch *fetch = fetch_begin(c, &params->chunk.digest, FETCH_READ, chunk_rebuilt, r);
-    for (size_t i = 0; i < params->shards; i++) {
-        fetch_add_shard(fetch, bytes->bytes + i * size, size);
-    }
+    (void)reclaim_fetch(c, &params->chunk.digest, bytes, params->shards, chunk_rebuilt, r);
     return 0;
 }
 

@@ -19,4 +19,8 @@ int reclaim_begin(struct chunks *c, const struct reclaim_params *params, const s
                   struct reclaim **ret_reclaim);
 void reclaim_forget(struct reclaim *r); /* suppresses its callback */
 
+/* As fetch_begin with FETCH_READ, with `count` further shards of equal size. Cancel it with fetch_cancel. */
+struct fetch *reclaim_fetch(struct chunks *c, const struct digest *digest, const struct buf *shards, unsigned count,
+                            fetch_cb *cb, void *ctx);
+
 #endif

@@ -228,7 +228,11 @@
     X(STOP_NOTICE, NOTHING, "sent at once, and again when the node begins to stop", FIELDS(stop_notice))               \
     X(SWARM_ID, SWARM_ID_REPLY, "the node responds at once, so MULTIPLEX may follow without a wait", NO_FIELDS)        \
     X(SWARM_ID_REPLY, NOTHING, "", FIELDS(swarm_id))                                                                   \
-    X(PUT_OUTCOME, RESULT, "retries a PUT without its content: succeeds only if an earlier attempt has", FIELDS(put))
+    X(PUT_OUTCOME, RESULT, "retries a PUT without its content: succeeds only if an earlier attempt has", FIELDS(put))  \
+    X(CHUNK_USED, RESULT, "NOT_FOUND unless a version references the chunk", FIELDS(chunk_used))                       \
+    X(CHUNK_FIND, CHUNK_FOUND, "reads a chunk, even without a reference; DATA holds `shards` further shards",          \
+      FIELDS(chunk_find))                                                                                              \
+    X(CHUNK_FOUND, NOTHING, "the chunk with its header", FIELDS(chunk_found))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,

@@ -409,6 +409,10 @@ static const struct field bookmark_fields[] = {F_TEXT(message, u.bucket.bucket, 
 static const struct field bookmark_reply_fields[] = {F_PART(message, u.bookmark.next, bookmark_schema),
                                                      F_BOOL(message, u.bookmark.is_rolled_back)};
 static const struct field yield_fields[] = {F_BOOL(message, u.yield.cancels)};
+static const struct field chunk_used_fields[] = {F_FIXED(message, u.chunk_return.chunk.digest)};
+static const struct field chunk_find_fields[] = {F_FIXED(message, u.chunk_return.chunk.digest),
+                                                 F_UINT(message, u.chunk_return.shards)};
+static const struct field chunk_found_fields[] = {F_BYTES(message, u.data.bytes, u.data.size, CHUNK_STORED_MAX)};
 static const struct field chunk_return_fields[] = {F_FIXED(message, u.chunk_return.chunk.digest),
                                                    F_FIXED(message, u.chunk_return.chunk.version),
                                                    F_UINT(message, u.chunk_return.shards)};
