@@ -51,7 +51,7 @@ if(NOT SKBUILD) # The wheel of cli/python has only the client library.
   shoal_find_library(UTF8PROC libutf8proc libutf8proc-dev)
   list(APPEND required LMDB ZSTD CARES JANSSON UTF8PROC)
 
-  file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
+  file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/recovery/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
   list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
   include(cli/parts.cmake)
 endif()

@@ -113,7 +113,7 @@ else()
   shoal_refuse("${needs_linux}" ${linux_commands})
   list(JOIN linux_commands "|" names)
   file(GLOB linux_sources cli/proc/*.c cli/serve/*.c cli/jobs/*.c cli/daemon/setup*.c cli/daemon/import*.c
-       cli/recovery/rescue*.c cli/recovery/reclaim*.c cli/coord/lock_*.c cli/coord/health_check.c cli/coord/registration.c
+       cli/recovery/rescue*.c cli/recovery/reclaim/*.c cli/coord/lock_*.c cli/coord/health_check.c cli/coord/registration.c
        cli/coord/service_record.c cli/mirror/mirror.c cli/mirror/follow_*.c cli/tree/piped_input.c)
   # The dashboard shows jobs, and put takes a fence.
   list(FILTER linux_sources EXCLUDE REGEX "/(agent_admin|job_print|log_format|log_reader|lock_fence)\\.c$")

@@ -442,6 +442,14 @@ static uint64_t find_newest_ms(const struct archive *a) {
     return newest.began_ms;
 }
 
+bool archive_exists(const char *path) {
+    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool has_parts = faccessat(fd, SAVED_SNAPSHOTS, F_OK, 0) == 0 && faccessat(fd, ARCHIVE_BLOCKS, F_OK, 0) == 0;
+    const bool exists = has_parts || faccessat(fd, HEADER, F_OK, 0) == 0;
+    sys_close(fd);
+    return exists;
+}
+
 int archive_open(struct archive *a, const char *path, enum archive_use use) {
     *a = (struct archive){.path = path, .fd = -1};
     if (use != ARCHIVE_WRITE || sys_make_directory(AT_FDCWD, path, 0700)) {

@@ -42,6 +42,9 @@ struct archive {
     uint64_t *numbers;   /* of its snapshots, ascending */
     size_t count;
     atomic_uint_fast64_t written_bytes, temporary_count;
+    /* If set, there is no directory, and this supplies the blocks, as block_read does. */
+    char *(*read_block)(void *ctx, const json_t *id, size_t *ret_size);
+    void *ctx;
 };
 
 struct saved_snapshot {
@@ -57,6 +60,7 @@ struct saved_snapshot {
     json_t *catalog; /* the blocks of its catalogue, in nested arrays; the owner of the snapshot releases them */
 };
 
+bool archive_exists(const char *path); /* even a corrupt one */
 /* archive_close must follow, also after a failure. */
 int archive_open(struct archive *a, const char *path, enum archive_use use);
 void archive_close(struct archive *a);

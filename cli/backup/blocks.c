@@ -113,6 +113,11 @@ int block_writer_finish(struct block_writer *w, bool complete) {
 char *block_read(const struct archive *a, const json_t *id, size_t *ret_size, char fault[BLOCK_FAULT_SIZE]) {
     char path[PATH_SIZE], packed_fault[BLOCK_FAULT_SIZE];
     struct digest expected, found;
+    if (a->read_block) {
+        char *supplied = a->read_block(a->ctx, id, ret_size);
+        (void)snprintf(fault, BLOCK_FAULT_SIZE, "%s", supplied ? "" : "chunks: a chunk has become unreadable");
+        return supplied;
+    }
     if (!record_get_digest(id, &expected)) {
         (void)snprintf(fault, BLOCK_FAULT_SIZE, "the digest of a block is malformed");
         return NULL;

@@ -180,24 +180,29 @@ static void add_extent(json_t *extents, uint64_t offset, uint64_t size) {
     record_append(extents, record_pack("[oo]", record_number(offset), record_number(size)));
 }
 
-/* Adds one block to the content. If extents are recorded, the zeros at both ends are left out: the swarm reports only
- * holes of whole blocks, and the extents should depend on the content alone. */
+/* The swarm reports only holes of whole blocks, and the extents should depend on the content alone. */
+void access_add_extent(json_t *extents, uint64_t offset, const uint8_t *bytes, size_t *first, size_t *end) {
+    while (*first < *end && bytes[*end - 1] == 0) {
+        --*end;
+    }
+    while (*first < *end && bytes[*first] == 0) {
+        ++*first;
+    }
+    if (*first < *end) {
+        add_extent(extents, offset + *first, *end - *first);
+    }
+}
+
 static void take_block(struct content_read *content, struct shoal_hasher *hasher, uint64_t offset, const uint8_t *bytes,
                        size_t size) {
     size_t first = 0;
-    while (content->extents && size > 0 && bytes[size - 1] == 0) {
-        size--;
-    }
-    while (content->extents && first < size && bytes[first] == 0) {
-        first++;
+    if (content->extents) {
+        access_add_extent(content->extents, offset, bytes, &first, &size);
     }
     if (first == size) {
         return;
     }
 
-    if (content->extents) {
-        add_extent(content->extents, offset + first, size - first);
-    }
     if (content->writer) {
         block_writer_add(content->writer, bytes + first, size - first);
     }

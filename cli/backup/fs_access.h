@@ -47,5 +47,7 @@ struct content_read {
 };
 /* Reads a file or the target of a link. Other inodes are empty. */
 int access_read(struct fs_access *a, struct content_read *content);
+/* Narrows a range of the block at `offset` by the zeros at both its ends, and lists the rest. */
+void access_add_extent(json_t *extents, uint64_t offset, const uint8_t *bytes, size_t *first, size_t *end);
 
 #endif

@@ -501,7 +501,8 @@ static void note_other_rights(const struct name_job *j, const struct shoal_fs_st
     const bool is_same = found->mode == j->stat.mode && found->uid == j->stat.uid && found->gid == j->stat.gid;
     if (j->loader->params->histories && found->change != 0 && !is_same) {
         histories_note(j->loader->params->histories, NOTE_REVIEW, "file", j->name,
-                       "the backup has it with the mode %o and the owner %u:%u", j->stat.mode & ALLPERMS, j->stat.uid,
+                       "the %s has it with the mode %o and the owner %u:%u",
+                       histories_source(j->loader->params->histories), j->stat.mode & ALLPERMS, j->stat.uid,
                        j->stat.gid);
     }
 }

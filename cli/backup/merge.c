@@ -18,20 +18,17 @@
 #define TAG_SIZE 4
 
 static const struct {
-    const char *member, *heading;
-    const char *planned_heading; /* replaces the heading in a dry run, or is NULL */
-    const char *advice;          /* follows the lines, or is NULL */
+    const char *member;
+    const char *heading; /* NULL if it names the source */
+    const char *advice;  /* follows the lines, or is NULL */
 } sections[NOTE_KINDS] = {
-    [NOTE_ADDED] = {.member = "added",
-                    .heading = "Added from the backup:",
-                    .planned_heading = "Would be added from the backup:"},
+    [NOTE_ADDED] = {.member = "added"},
     [NOTE_CONFLICT] = {.member = "conflicts",
                        .heading = "Conflicts, in which the swarm's content stays in place:",
-                       .advice = "A later time does not prove newer content, and a backup has no times of keys. "
+                       .advice = "A later time does not prove newer content, and keys have no times. "
                                  "Compare both sides before you\n"
-                                 "remove one: see \"Choose a side of a conflict\" in rescue.md."},
-    [NOTE_LEFT_OUT] = {.member = "left_out",
-                       .heading = "Left out, so keep the backup until you have decided on these:"},
+                                 "remove one: see \"Choose a side of a conflict\" in reclaim.md."},
+    [NOTE_LEFT_OUT] = {.member = "left_out"},
     [NOTE_REVIEW] = {.member = "review",
                      .heading = "Review these, because someone may have removed or restricted them on purpose:"}};
 
@@ -47,12 +44,35 @@ void histories_note(struct histories *h, enum note_kind kind, const char *subjec
     catalog_set(&h->notes, record_text(record_pack("[isss]", (int)kind, subject, name, text)),
                 record_text(json_object()));
     free(text);
+    if (kind == NOTE_ADDED) {
+        h->has_additions = true;
+    }
 }
 
 void histories_suffix(const char *word, const struct digest *tag, char out[MERGE_SUFFIX_SIZE]) {
     char digits[HEX_SIZE(TAG_SIZE)];
     hex_encode(tag->bytes, TAG_SIZE, digits);
     (void)snprintf(out, MERGE_SUFFIX_SIZE, ".%.8s-%s", word, digits);
+}
+
+char *histories_original_name(const char *name) {
+    const char *dot = strrchr(name, '.');
+    if (!dot || (strstr(dot, ".conflict-") != dot && strstr(dot, ".history-") != dot)) {
+        return NULL;
+    }
+    char *original = strndup(name, (size_t)(dot - name));
+    CHECK(original);
+    return original;
+}
+
+static void print_heading(const struct histories *h, enum note_kind kind) {
+    if (kind == NOTE_ADDED) {
+        printf("%s from the %s:\n", h->dry_run ? "Would be added" : "Added", histories_source(h));
+    } else if (kind == NOTE_LEFT_OUT) {
+        printf("Left out, so keep the %s until you have decided on these:\n", histories_source(h));
+    } else {
+        puts(sections[kind].heading);
+    }
 }
 
 /* Prints the notes as elements of the array `json`, or as lines if that is NULL. */
@@ -62,8 +82,7 @@ static void print_section(struct histories *h, enum note_kind kind, struct json_
     const struct catalog_entry *entry = catalog_next(cursor);
     const bool has_lines = entry && !json;
     if (has_lines) {
-        const char *planned = sections[kind].planned_heading;
-        puts(h->dry_run && planned ? planned : sections[kind].heading);
+        print_heading(h, kind);
     }
     for (; entry; entry = catalog_next(cursor)) {
         const char *subject, *name, *text;
@@ -104,6 +123,12 @@ static void print_text(struct histories *h) {
     for (enum note_kind kind = 0; kind < NOTE_KINDS; kind++) {
         print_section(h, kind, NULL);
     }
+    if (h->is_reclaim) {
+        printf("%s files %" PRIu64 ", old versions %" PRIu64 ", keys of spaces %" PRIu64 "; failed %" PRIu64 "\n",
+               h->dry_run ? "would add" : "added", (uint64_t)h->files, (uint64_t)h->old_versions,
+               (uint64_t)h->space_keys, (uint64_t)h->failed);
+        return;
+    }
     puts("A backup has no logins, so also review 'shoal client ls'.");
     if (h->dry_run && !h->skips_corrupt) {
         puts("This dry run has not checked the saved content; add --skip-corrupt to see which files are corrupt.");
@@ -136,16 +161,17 @@ static int merge_each(struct histories *h, const char *prefix,
 }
 
 static int merge_fence(struct histories *h, const struct catalog_item *item) {
+    if (h->keeps_era) {
+        return h->dry_run ? CLI_DONE : load_fence(h->params->shoal, item, 0);
+    }
     histories_note(h, NOTE_ADDED, "lock", "*",
-                   "names that the backup guards accept only new tokens, so restart the holders of locks");
+                   "names that the %s guards accept only new tokens, so restart the holders of locks",
+                   histories_source(h));
     return h->dry_run ? CLI_DONE : load_fence(h->params->shoal, item, era_after(h->params->snapshot));
 }
 
-static int merge_all(struct histories *h, uint32_t era) {
+static int raise_era(struct histories *h, uint32_t era) {
     const struct load_params *p = h->params;
-    if (h->skips_corrupt) {
-        (void)maintain_drop_corrupt(p->archive, p->snapshot, p->catalog, histories_note_corrupt, h);
-    }
     if (era < era_after(p->snapshot)) {
         histories_note(h, NOTE_ADDED, "swarm", "*",
                        "higher revisions, which halt the mirrors of all its buckets; if one was working until the "
@@ -154,14 +180,33 @@ static int merge_all(struct histories *h, uint32_t era) {
     if (!h->dry_run) {
         TRY(cli_finish(shoal_era(p->shoal, era_after(p->snapshot)))); /* above the tokens of both (I15) */
     }
+    return CLI_DONE;
+}
+
+static int merge_all(struct histories *h, uint32_t era) {
+    const struct load_params *p = h->params;
+    if (h->skips_corrupt) {
+        (void)maintain_drop_corrupt(p->archive, p->snapshot, p->catalog, histories_note_corrupt, h);
+    }
+    if (!h->is_reclaim) {
+        TRY(raise_era(h, era));
+    }
     TRY(merge_each(h, CATALOG_KIND("bucket"), histories_merge_bucket));
     TRY(histories_merge_keys(h));
     TRY(histories_merge_files(h));
     TRY(merge_each(h, CATALOG_KIND("bucket"), histories_complete_bucket));
     TRY(merge_each(h, CATALOG_KIND("space"), histories_merge_space));
-    if (h->failed == 0) {
-        TRY(merge_each(h, CATALOG_KIND("fence"), merge_fence));
+    if (h->failed > 0) {
+        return CLI_FAILED;
     }
+    if (h->awaits_grants) {
+        return CLI_DONE;
+    }
+    /* The era is evidence for a reclaim (node/recovery/fate.h), so it stays until no second run is needed. */
+    if (h->is_reclaim && !h->keeps_era) {
+        TRY(raise_era(h, era));
+    }
+    TRY(merge_each(h, CATALOG_KIND("fence"), merge_fence));
     return h->failed > 0 ? CLI_FAILED : CLI_DONE;
 }
 
@@ -184,8 +229,10 @@ int histories_merge(struct histories *h) {
     }
     const int written = cli_finish_output();
     if (rc != CLI_DONE) {
-        cli_error("the merge is incomplete; keep the backup, correct the errors above, and run the command again%s",
-                  h->sender.corrupt ? "; if no copy of the backup is intact, add --skip-corrupt" : "");
+        cli_error("the merge is incomplete; keep the %s, correct the errors above, and run the command again%s",
+                  histories_source(h),
+                  h->sender.corrupt && !h->is_reclaim ? "; if no copy of the backup is intact, add --skip-corrupt"
+                                                      : "");
     } else if (written != CLI_DONE) {
         rc = written;
     } else if (h->is_incomplete) {

@@ -13,6 +13,10 @@ struct histories {
     const struct saved_keys *keys;
     const char *added_keys; /* the names of S3 keys, with commas; or NULL */
     bool dry_run, json, skips_corrupt;
+    /* For `shoal reclaim`, whose catalogue has only what the swarm lacks. No saved grant returns, and no file gets a
+     * grant that it did not have, unless that is accepted. */
+    bool is_reclaim, accepts_grants;
+    bool keeps_era; /* the swarm's revisions need not rise */
 
     /* The remaining members start as zeros. */
     struct load_sender sender;
@@ -22,10 +26,20 @@ struct histories {
     atomic_uint_fast64_t files, old_versions, repaired, space_keys, failed;
     uint64_t corrupt;          /* skipped versions that the swarm lacks */
     atomic_bool is_incomplete; /* some content is only in the backup */
+    atomic_bool has_additions;
+    bool awaits_grants; /* some files need accepts_grants */
 };
 
 /* Merges, and prints the report. */
 int histories_merge(struct histories *h);
+/* Returns the name for which a merge has made this copy, for the caller to free, or NULL if it is no copy. */
+char *histories_original_name(const char *name);
+/* merge_spaces.c: false for a space that a merge ignores, or handles in another step. */
+bool histories_space_has_data(const char *space);
+
+static inline const char *histories_source(const struct histories *h) {
+    return h->is_reclaim ? "source" : "backup";
+}
 
 /* ---- for the steps of a merge. Threads may call the first three. ---- */
 

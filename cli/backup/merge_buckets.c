@@ -9,9 +9,12 @@
 #include "cli/gateways/s3/auth/policy.h"
 #include "cli/term/bucket_keys.h"
 #include "crypto/check.h"
+#include "crypto/count_of.h"
 #include "crypto/errors.h"
 
 #define POLICY "policy"
+
+static const char *const granting_rules[] = {"acl", "minio-mode", "website"}; /* beside the policy */
 
 /* ---- policies --------------------------------------------------------------------------------------------------- */
 
@@ -103,8 +106,7 @@ static int merge_policy(struct histories *h, const struct bucket_description *sa
             CHECK(json_array_append(list, statement) == 0);
         } else {
             histories_note(h, NOTE_LEFT_OUT, "bucket", saved->name,
-                           "to replace its S3 policy with the saved one, restore one unchanged file of it by name, "
-                           "with --bucket-settings");
+                           "to replace its S3 policy with the saved one, restore it with --bucket-settings --no-files");
         }
     }
 
@@ -200,7 +202,26 @@ static int update_bucket(struct histories *h, struct bucket_description *saved, 
     return bucket_copy_update(copy);
 }
 
+/* A grant may have been revoked after the source's time. */
+static int drop_grants(struct histories *h, struct bucket_description *saved) {
+    json_t *rules = json_copy(saved->rules);
+    CHECK(rules);
+    for (size_t i = 0; i < COUNT_OF(granting_rules); i++) {
+        if (json_object_del(rules, granting_rules[i]) == 0) {
+            histories_note(h, NOTE_LEFT_OUT, "bucket", saved->name, "its saved S3 setting '%s'", granting_rules[i]);
+        }
+    }
+    (void)json_object_del(rules, POLICY);
+    const int rc = merge_policy(h, saved, rules);
+    json_decref(saved->rules);
+    saved->rules = rules;
+    return rc;
+}
+
 static int create_bucket(struct histories *h, struct bucket_description *saved, struct bucket_copy *copy) {
+    if (h->is_reclaim && !h->accepts_grants) {
+        TRY(drop_grants(h, saved));
+    }
     json_t *policy = parse_policy(saved->rules);
     json_t *statements = list_of(policy, "Statement");
     note_grants(h, saved->name, "it returns with the S3 policy's", statements, NULL);
@@ -239,13 +260,76 @@ static bool has_other_kind(const struct bucket_description *saved, const struct 
     return saved->is_fs != to->is_fs || memcmp(&saved->key_id, &to->key_id, sizeof(to->key_id)) != 0;
 }
 
+static bool grants_more(const struct bucket_description *to, const struct bucket_description *saved) {
+    json_t *policy = parse_policy(to->rules), *saved_policy = parse_policy(saved->rules);
+    json_t *statements = list_of(policy, "Statement"), *known = list_of(saved_policy, "Statement");
+    bool grants = to->owner[0] != '\0' && strcmp(to->owner, saved->owner) != 0;
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        grants |= !denies(json_array_get(statements, i)) && !contains(known, json_array_get(statements, i));
+    }
+    for (size_t i = 0; i < COUNT_OF(granting_rules); i++) {
+        const json_t *rule = json_object_get(to->rules, granting_rules[i]);
+        grants |= rule && !json_equal(rule, json_object_get(saved->rules, granting_rules[i]));
+    }
+    json_decref(known);
+    json_decref(statements);
+    json_decref(saved_policy);
+    json_decref(policy);
+    return grants;
+}
+
+/* The names in the default bucket need not begin with it. */
+static bool may_have_files(const struct histories *h, const char *bucket) {
+    struct catalog_cursor *cursor = catalog_scan_bucket(h->params->catalog, bucket);
+    const bool has_files = catalog_next(cursor) != NULL;
+    catalog_cursor_free(cursor);
+    return has_files || strcmp(bucket, "default") == 0;
+}
+
+/* If the arc of its tree has started empty, a file system has only its record left, and takes no files (I11). */
+static int renew_lost_tree(struct histories *h, const struct bucket_description *saved, struct bucket_copy *copy) {
+    struct bucket_description *to = &copy->target.description;
+    if (!saved->is_fs || to->is_fs || !to->has_record || to->created_ms != saved->created_ms) {
+        return CLI_DONE;
+    }
+    to->is_fs = true;
+    histories_note(h, NOTE_ADDED, "bucket", saved->name, "its file system, which was lost as a whole");
+    if (h->dry_run) {
+        return CLI_DONE;
+    }
+    TRY(cli_finish(shoal_bucket_delete(copy->shoal, to->name, NULL)));
+    TRY(bucket_create_record(copy->shoal, to));
+    if (to->settings.changed_ms != 0) {
+        TRY(bucket_write_settings(copy->shoal, to->name, &to->settings));
+    }
+    return bucket_write_storage(copy->shoal, to);
+}
+
 static int merge_bucket(struct histories *h, struct bucket_description *saved, struct bucket_copy *copy) {
+    if (h->is_reclaim) {
+        TRY(renew_lost_tree(h, saved, copy));
+    }
     if (has_other_kind(saved, &copy->target)) {
         histories_note(h, NOTE_LEFT_OUT, "bucket", saved->name,
                        "all its files, because it has another layout or encryption key here; restore it with --to, or "
                        "copy its present files elsewhere, remove them with 'shoal rm -r --now' and any settings with "
                        "'shoal bucket rm', and merge again");
         h->is_incomplete = true;
+        return CLI_DONE;
+    }
+    if (h->is_reclaim && !h->accepts_grants && may_have_files(h, saved->name) &&
+        grants_more(&copy->target.description, saved)) {
+        histories_note(h, NOTE_LEFT_OUT, "bucket", saved->name,
+                       "all its files, because its S3 rules or owner now grant more access; check them with 'shoal key "
+                       "review', and remove the grants or add --accept-grants");
+        h->is_incomplete = h->awaits_grants = true;
+        return CLI_DONE;
+    }
+    if (h->is_reclaim && !h->accepts_grants && h->params->snapshot->lacks_keys && bucket_is_missing(&copy->target)) {
+        histories_note(h, NOTE_LEFT_OUT, "bucket", saved->name,
+                       "all its files, because the source may have lost its S3 policy; add --accept-grants, and then "
+                       "run 'shoal key review'");
+        h->is_incomplete = h->awaits_grants = true;
         return CLI_DONE;
     }
     const int versioning = copy->target.description.modes.versioning;

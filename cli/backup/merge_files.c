@@ -66,13 +66,13 @@ bool histories_note_conflict(struct histories *h, const char *name, const struct
     describe_time(saved->attributes.mtime_ns, saved->modified_ms, saved_time);
     describe_time(present->mtime_ns, present->modified_ms, present_time);
     if (is_stored) {
-        histories_note(h, NOTE_CONFLICT, "file", name, "last %s; the backup's, %s, %s %s%s", present_time, saved_time,
-                       h->dry_run ? "would become" : "is now", name, suffix);
+        histories_note(h, NOTE_CONFLICT, "file", name, "last %s; the %s's, %s, %s %s%s", present_time,
+                       histories_source(h), saved_time, h->dry_run ? "would become" : "is now", name, suffix);
     } else {
         histories_note(h, NOTE_CONFLICT, "file", saved_keys_plain_name(h->keys, name, plain),
-                       "last %s; the other content, %s, is only in the backup; restore this name with --to to "
+                       "last %s; the other content, %s, is only in the %s; restore this name with --to to "
                        "read it, or with --overwrite to make it current",
-                       present_time, saved_time);
+                       present_time, saved_time, histories_source(h));
         h->is_incomplete = true;
     }
     return is_stored;
@@ -247,7 +247,7 @@ static int add_old_versions(const struct merged_name *m) {
     for (size_t i = 0; i < count; i++) {
         json_t *version = json_array_get(m->saved.versions, i);
         CHECK(catalog_get_version(version, &saved));
-        if (m->saved.removed && m->listed->exists && is_same(&m->listed->versions[0], &saved)) {
+        if (!h->is_reclaim && m->saved.removed && m->listed->exists && is_same(&m->listed->versions[0], &saved)) {
             note_file(h, NOTE_REVIEW, m->saved.name, "it is removed in the backup");
         }
         if (!saved.is_marker && !has_content(m->listed, &saved) && !has_content(copy, &saved)) {
@@ -362,6 +362,9 @@ static int merge_flat_files(struct file_merger *m) {
         TRY(cli_report_last(status == SHOAL_ERR_NOT_FOUND ? 0 : status));
     }
 
+    if (h->is_reclaim) {
+        return CLI_DONE; /* It has repaired the lost files before. */
+    }
     const struct partial_params repair = {.args = h->params->args,
                                           .archive = h->params->archive,
                                           .catalog = &m->known,

@@ -214,6 +214,9 @@ static int merge_missing_key(struct histories *h, const char *name, json_t *pres
     } else {
         histories_note(h, NOTE_LEFT_OUT, "key", name, "with %s; unless it was revoked, merge with --add-keys %s",
                        rights, name);
+        if (h->is_reclaim) {
+            h->is_incomplete = true; /* Its secret may exist nowhere else. */
+        }
     }
     free(text);
     s3_key_release(&key);

@@ -25,7 +25,7 @@ static bool starts_with(const char *text, const char *prefix) {
 }
 
 /* The state of running programs means nothing in another history, and the S3 settings have their own steps. */
-static bool has_data(const char *space) {
+bool histories_space_has_data(const char *space) {
     static const char *const prefixes[] = {"barrier/",   "elect/",   "known-service/", "lock/",
                                            "s3-system/", "service/", "semaphore/",     LOAD_SPACE};
     for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
@@ -71,9 +71,10 @@ static int merge_key(void *ctx, struct shoal *shoal, const struct catalog_item *
     }
     TRY(add_key(m->h, shoal, m->conflicts, item, &state, &(uint64_t){0}));
     histories_note(m->h, NOTE_CONFLICT, "space", item->name,
-                   "the backup's value of %s %s in the space %s; the swarm's has had %" PRIu64
+                   "the %s's value of %s %s in the space %s; the swarm's has had %" PRIu64
                    " change%s since its creation",
-                   item->part, m->h->dry_run ? "would be" : "is now", m->conflicts, changes, changes == 1 ? "" : "s");
+                   histories_source(m->h), item->part, m->h->dry_run ? "would be" : "is now", m->conflicts, changes,
+                   changes == 1 ? "" : "s");
     return CLI_DONE;
 }
 
@@ -127,7 +128,7 @@ static int merge_keys(struct histories *h, const char *name) {
 
 int histories_merge_space(struct histories *h, const struct catalog_item *item) {
     bool is_served;
-    if (!has_data(item->name)) {
+    if (!histories_space_has_data(item->name)) {
         return CLI_DONE;
     }
     if (starts_with(item->name, "jobs/")) {

@@ -20,6 +20,10 @@ json_t *record_pack(const char *format, ...) {
     return value;
 }
 
+void record_set(json_t *object, const char *member, json_t *value) {
+    CHECK(json_object_set_new(object, member, value) == 0);
+}
+
 void record_append(json_t *array, json_t *item) {
     CHECK(json_array_append_new(array, item) == 0);
 }

@@ -10,7 +10,8 @@
 
 /* As json_pack, but it never returns NULL. */
 json_t *record_pack(const char *format, ...);
-void record_append(json_t *array, json_t *item); /* takes the item */
+void record_append(json_t *array, json_t *item);                    /* takes the item */
+void record_set(json_t *object, const char *member, json_t *value); /* takes the value */
 /* Returns one line of JSON without a newline, for the caller to free. Takes the value. */
 char *record_text(json_t *value);
 

@@ -26,6 +26,10 @@ void save_end_part(const struct save_params *params, const char *kind, const cha
  * that was downloaded. */
 int save_files(const struct save_params *params, struct catalog *out, uint64_t *ret_read_bytes);
 
+/* These return the entry of a version, without its blocks, and that of a space. */
+json_t *save_describe_version(const struct shoal_file *file);
+json_t *save_describe_space(const struct shoal_space *space, uint64_t revision);
+
 struct save_context {
     const struct save_params *save;
     struct catalog *resumed, *out; /* the first has the files of an interrupted run */

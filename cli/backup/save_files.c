@@ -95,30 +95,26 @@ static void journal_file(void *saver, const char *key, const char *value) {
 
 /* ---- one version ------------------------------------------------------------------------------------------------ */
 
-static void add_member(json_t *object, const char *name, json_t *value) {
-    CHECK(json_object_set_new(object, name, value) == 0);
-}
-
 /* These members are omitted while they are zero. */
 static void describe_system(const struct shoal_file *file, json_t *value) {
     if (file->system.summary_size > 0 || file->system.details_size > 0) {
-        add_member(value, "summary", record_hex(file->system.summary, file->system.summary_size));
-        add_member(value, "details", record_hex(file->system.details, file->system.details_size));
+        record_set(value, "summary", record_hex(file->system.summary, file->system.summary_size));
+        record_set(value, "details", record_hex(file->system.details, file->system.details_size));
     }
     if (file->lock.retention != SHOAL_RETENTION_NONE || file->lock.legal_hold) {
-        add_member(value, "lock",
+        record_set(value, "lock",
                    record_pack("{sisosb}", "retention", file->lock.retention, "until_ms",
                                record_number(file->lock.until_ms), "legal_hold", file->lock.legal_hold));
     }
     if (file->revision > 0) {
-        add_member(value, "revision", record_number(file->revision));
+        record_set(value, "revision", record_number(file->revision));
     }
     if (file->is_marker) {
-        add_member(value, "marker", json_true());
+        record_set(value, "marker", json_true());
     }
 }
 
-static json_t *describe_version(const struct shoal_file *file) {
+json_t *save_describe_version(const struct shoal_file *file) {
     json_t *value =
         record_pack("{sososososososos[]}", "version", record_hex(&file->version, sizeof(file->version)), "size",
                     record_number(file->size), "modified_ms", record_number(file->modified_ms), "digest",
@@ -188,7 +184,7 @@ static int download(struct file_saver *s, struct shoal *shoal, const struct list
     }
 
     wanted = file->version;
-    version = describe_version(file);
+    version = save_describe_version(file);
     block_writer_init(&writer, s->params.archive, json_object_get(version, "blocks"));
     status = copy_content(s, op, &writer, version);
     rc = block_writer_finish(&writer, status == SHOAL_DONE);
@@ -290,8 +286,8 @@ static json_t *describe_lost(const struct listed_version *listed) {
                               .modified_ms = listed->modified_ms,
                               .revision = listed->revision};
     memcpy(file.digest.bytes, listed->digest.bytes, DIGEST_SIZE);
-    json_t *version = describe_version(&file);
-    add_member(version, "lost", json_true());
+    json_t *version = save_describe_version(&file);
+    record_set(version, "lost", json_true());
     return version;
 }
 

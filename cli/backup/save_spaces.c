@@ -8,7 +8,7 @@
 
 #define SPACE_ATTEMPTS_MAX 10
 
-static json_t *space_record(const struct shoal_space *space, uint64_t revision) {
+json_t *save_describe_space(const struct shoal_space *space, uint64_t revision) {
     json_t *history = NULL;
     if (space->has_history_settings) {
         history =
@@ -38,7 +38,7 @@ static int read_keys(struct shoal_op *op, const struct shoal_space *space, struc
     }
 
     TRY(shoal_kv_revision(op, &revision, &age_ms));
-    catalog_set(out, catalog_key("space", space->name, NULL), record_text(space_record(space, revision)));
+    catalog_set(out, catalog_key("space", space->name, NULL), record_text(save_describe_space(space, revision)));
     return 0;
 }
 

@@ -35,10 +35,6 @@ struct inode_job {
 
 /* ---- one inode -------------------------------------------------------------------------------------------------- */
 
-static void set_member(json_t *object, const char *name, json_t *value) {
-    CHECK(json_object_set_new(object, name, value) == 0);
-}
-
 static int read_xattrs(struct tree_saver *s, const struct shoal_fs_stat *stat, const char *name, json_t *out) {
     struct fs_reply list = {0}, value = {0};
     struct shoal_fs_call call = {.kind = SHOAL_FS_LISTXATTR, .inode = stat->inode};
@@ -102,10 +98,10 @@ static bool reuse_content(const struct tree_saver *s, const json_t *file, bool v
         return false;
     }
 
-    set_member(version, "digest", record_hex(&saved.digest, DIGEST_SIZE));
-    set_member(version, "blocks", json_incref(json_object_get(known, "blocks")));
+    record_set(version, "digest", record_hex(&saved.digest, DIGEST_SIZE));
+    record_set(version, "blocks", json_incref(json_object_get(known, "blocks")));
     if (saved.extents) {
-        set_member(version, "extents", json_incref(json_object_get(known, "extents")));
+        record_set(version, "extents", json_incref(json_object_get(known, "extents")));
     }
     return true;
 }
@@ -116,9 +112,9 @@ static void describe_lost(const char *name, json_t *version) {
     struct digest digest;
     digest_of(text, strlen(text), &digest);
     free(text);
-    set_member(version, "digest", record_hex(&digest, DIGEST_SIZE));
-    set_member(version, "blocks", record_pack("[]"));
-    set_member(version, "lost", json_true());
+    record_set(version, "digest", record_hex(&digest, DIGEST_SIZE));
+    record_set(version, "blocks", record_pack("[]"));
+    record_set(version, "lost", json_true());
 }
 
 static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, const char *name, const json_t *previous,
@@ -135,8 +131,8 @@ static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
     *s->params->read_bytes += content.size;
 
     if (!content.is_lost) {
-        set_member(version, "digest", record_hex(&content.digest, DIGEST_SIZE));
-        set_member(version, "blocks", json_incref(blocks));
+        record_set(version, "digest", record_hex(&content.digest, DIGEST_SIZE));
+        record_set(version, "blocks", json_incref(blocks));
         if (content.extents) {
             CHECK(json_object_set(version, "extents", content.extents) == 0);
         }

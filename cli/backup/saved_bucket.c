@@ -8,10 +8,6 @@
 #include "cli/backup/bucket_kinds.h"
 #include "crypto/check.h"
 
-static void add_member(json_t *object, const char *name, json_t *value) {
-    CHECK(json_object_set_new(object, name, value) == 0);
-}
-
 json_t *saved_bucket_encode(const struct bucket_description *bucket) {
     const struct shoal_bucket_settings *settings = &bucket->settings;
     const struct bucket_modes *modes = &bucket->modes;
@@ -20,25 +16,25 @@ json_t *saved_bucket_encode(const struct bucket_description *bucket) {
                     record_number(settings->versions), "keep_ms", record_number(settings->keep_ms), "files_max",
                     record_number(settings->files_max), "bytes_max", record_number(settings->bytes_max));
     if (bucket->is_fs) {
-        add_member(value, "layout", record_number(SHOAL_LAYOUT_FS));
+        record_set(value, "layout", record_number(SHOAL_LAYOUT_FS));
     }
     if (bucket->has_record) {
-        add_member(value, "record",
+        record_set(value, "record",
                    record_pack("{sosssisbsisoso}", "created_ms", record_number(bucket->created_ms), "owner",
                                bucket->owner, "versioning", modes->versioning, "object_lock", modes->object_lock,
                                "retention", modes->retention, "days", record_number(modes->days), "years",
                                record_number(modes->years)));
     }
     if (!bucket_has_default_storage(bucket)) {
-        add_member(value, "storage",
+        record_set(value, "storage",
                    record_pack("{sisosi}", "class", bucket->storage.storage_class, "after_ms",
                                record_number(bucket->storage.after_ms), "compression", bucket->storage.compression));
     }
     if (bucket_is_encrypted(bucket)) {
-        add_member(value, "key_id", record_hex(bucket->key_id.bytes, sizeof(bucket->key_id.bytes)));
+        record_set(value, "key_id", record_hex(bucket->key_id.bytes, sizeof(bucket->key_id.bytes)));
     }
     if (modes->sse != SHOAL_SSE_OFF) {
-        add_member(value, "sse", record_number((uint64_t)modes->sse));
+        record_set(value, "sse", record_number((uint64_t)modes->sse));
     }
     return value;
 }

@@ -64,6 +64,6 @@ const struct cli_command command_abandon = {
         "NODE is the number of a lost node, and every other member must be running. Without NODE and --yes,\n"
         "the report assumes that all unreachable nodes are lost. It ends with the command that confirms it.\n\n"
         "'shoal status' shows when the rescue is complete, and 'shoal lost' then lists the files that lack\n"
-        "data. Keep the lost disks for 'shoal reclaim'. The manual page rescue.md gives the procedure.\n",
+        "data. Keep the lost disks for 'shoal reclaim'. The manual page rescue-majority.md has the steps.\n",
     .run = abandon_run,
 };

@@ -252,7 +252,7 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
         cli_error("the swarm was rolled back to a state from before snapshot %" PRIu64
                   ", so it may lack files, and removed S3 keys and clients may be back; "
                   "restore from that snapshot with --snapshot %" PRIu64
-                  " (rescue.md, \"When the backup is newer\"), and then run 'shoal lost --accept'",
+                  " (rescue-rollback.md, \"When the backup is newer\"), and then run 'shoal lost --accept'",
                   b->previous_number, b->previous_number);
         rc = CLI_DEGRADED;
     } else if (rc == CLI_DONE && b->snapshot.has_gaps) {

@@ -28,7 +28,7 @@
 
 struct restore_options {
     bool json, verify, list, skip_corrupt, overwrite, dry_run, force, has_version, updates_buckets, merge, lost;
-    bool no_owners, no_xattrs;
+    bool no_files, no_owners, no_xattrs;
     uint64_t number; /* 0: the newest */
     const char *directory, *folder, *space, *added_keys;
     struct file_selection selection;
@@ -237,6 +237,35 @@ static int restore_space(struct opened_snapshot *s, const struct restore_options
                rollback.removed);
     }
     return cli_finish_output();
+}
+
+/* ---- the settings of buckets ------------------------------------------------------------------------------------ */
+
+static int restore_settings_of(struct opened_snapshot *s, const struct restore_options *o, const char *name) {
+    const struct partial_params params = {.catalog = &s->catalog, .updates_buckets = true, .dry_run = o->dry_run};
+    struct catalog_item bucket = {.name = name};
+    if (name_is_plain(name)) {
+        char *key = catalog_key("bucket", name, NULL);
+        bucket.value = catalog_get_value(&s->catalog, key);
+        free(key);
+    }
+    if (!bucket.value) {
+        cli_error("snapshot %" PRIu64 " has no bucket '%s'; --no-files takes names without a slash", s->snapshot.number,
+                  name);
+        return CLI_NOT_FOUND;
+    }
+    const int rc = load_selected_bucket(&params, s->params.shoal, &bucket);
+    catalog_item_release(&bucket);
+    return rc;
+}
+
+static int restore_settings(struct opened_snapshot *s, const struct restore_options *o) {
+    TRY(cli_connect(s->params.args, NULL, -1, &s->params.shoal));
+    kinds_recover(&s->snapshot, &s->catalog);
+    for (size_t i = 0; i < o->selection.count; i++) {
+        TRY(restore_settings_of(s, o, o->selection.names[i]));
+    }
+    return CLI_DONE;
 }
 
 /* ---- selected files --------------------------------------------------------------------------------------------- */
@@ -528,6 +557,10 @@ static int check_options(struct cli_args *args, const struct restore_options *o)
     if (o->updates_buckets && (o->selection.count == 0 || o->directory || o->folder || o->list)) {
         return cli_refuse(args, "restore: --bucket-settings applies only to files that return under their own names");
     }
+    if (o->no_files && (!o->updates_buckets || o->overwrite || o->has_version || o->json)) {
+        return cli_refuse(
+            args, "restore: --no-files requires --bucket-settings, and only the options of its line in the usage");
+    }
     if ((o->no_owners || o->no_xattrs) && !o->directory) {
         return cli_refuse(args, "restore: --no-owners and --no-xattrs require --to");
     }
@@ -584,6 +617,9 @@ static int restore_run(struct cli_args *args) {
         o.folder = folder;
     }
 
+    if (o.no_files) {
+        return use_snapshot(args, &o, ARCHIVE_READ, restore_settings);
+    }
     if (o.lost) {
         return use_snapshot(args, &o, ARCHIVE_READ, restore_lost);
     }
@@ -620,6 +656,7 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct restore_options, added_keys)},
     {"bucket-settings", 0, NULL, "Give existing buckets their saved protections, quotas and S3 rules.",
      CLI_FLAG(struct restore_options, updates_buckets)},
+    {"no-files", 0, NULL, "With --bucket-settings, restore nothing else.", CLI_FLAG(struct restore_options, no_files)},
     {"overwrite", 0, NULL, "Replace files or a space that differ from the snapshot.",
      CLI_FLAG(struct restore_options, overwrite)},
     {"no-owners", 0, NULL, "With --to, ignore owner and group.", CLI_FLAG(struct restore_options, no_owners)},
@@ -651,6 +688,7 @@ const struct cli_command command_restore = {
         "  shoal restore [-d DIR] --merge [--snapshot N] [--add-keys NAME,...] [--skip-corrupt] [-n] [--json] BACKUP\n"
         "  shoal restore [-d DIR] --space NAME [--snapshot N] [--overwrite] [-n] [--json] BACKUP\n"
         "  shoal restore [-d DIR] --lost [--snapshot N] [-n] [--json] BACKUP\n"
+        "  shoal restore [-d DIR] --bucket-settings --no-files [--snapshot N] [-n] BACKUP BUCKET...\n"
         "  shoal restore --list [--snapshot N|all] [--json] BACKUP [NAME...]\n"
         "  shoal restore --verify [--json] BACKUP\n",
     .options = options,

@@ -26,11 +26,10 @@ const struct cli_command command_yield = {
     .synopsis = "  shoal yield [-d DIR] [--cancel]\n",
     .options = options,
     .location_help = "Use the running node with this data directory.",
-    .description =
-        "If nodes run again after 'shoal abandon' has given them up, the swarm has two histories. Run this\n"
-        "command on one node of the side whose history should end. That side becomes read-only, and the\n"
-        "other accepts writes.\n\n"
-        "It deletes nothing. The manual page rescue.md shows how to merge this side's files into the other.\n",
+    .description = "If nodes run again after 'shoal abandon' has given them up, the swarm has two histories. Run this\n"
+                   "command on one node of the side whose history should end. That side becomes read-only, and the\n"
+                   "other accepts writes.\n\n"
+                   "It deletes nothing. The manual page rescue-return.md shows how to keep this side's files.\n",
     .query = yield,
     .local_only = true,
 };

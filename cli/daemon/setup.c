@@ -695,7 +695,7 @@ static void compare_swarm(void *ctx, const struct system_service *service) {
     }
     cli_error("warning: this machine has nodes of two swarms: commands and gateways without -d use swarm %s in %s, "
               "but service %s belongs to swarm %s. If one was founded by mistake, follow \"Merge two histories\" in "
-              "rescue.md",
+              "rescue-second-swarm.md",
               used->swarm, used->dir, service->unit, swarm);
     used->has_warned = true;
 }

@@ -194,7 +194,8 @@ static bool explain_disabled(const struct system_service *service, char *out, si
     running_describe(&others, running, sizeof(running));
     (void)snprintf(out, size,
                    "no node is running in %s, and its service is disabled, but %s: select a node with -d. To retire "
-                   "the stopped node, move its directory and " SYSTEM_NODE_CONFIG " aside (rescue.md, \"Retire a stray "
+                   "the stopped node, move its directory and " SYSTEM_NODE_CONFIG
+                   " aside (rescue-second-swarm.md, \"Retire a stray "
                    "node\"); to keep it, enable the service shoal",
                    service->dir, running);
     return true;

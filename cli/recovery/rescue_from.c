@@ -185,8 +185,9 @@ static void print_left_behind(const struct combine_run *r) {
     }
     if (has_any) {
         printf("The result lacks the versions that are left behind. Unless they were removed or replaced later, the\n"
-               "directories have different histories, or a newest copy is corrupt. Keep the directories, and see\n"
-               "\"Merge two histories\" in rescue.md.\n");
+               "directories have different histories, or a newest copy is corrupt. Keep the directories, and give them "
+               "to\n"
+               "'shoal reclaim --undecided' once the new node runs (rescue-combine.md, \"Merge two histories\").\n");
     }
 }
 
@@ -218,8 +219,7 @@ static int report_error(const struct combine_run *r, int rc) {
         cli_error("the rescue was interrupted, and the source directories are unchanged; repeat the command");
     } else if (source < r->options->source_count && rc == ERR_EXISTS) {
         cli_error(
-            "%s and %s belong to different swarms; rescue them separately, back one of them up, and add it to the "
-            "other with 'shoal restore --merge' (rescue.md, \"Merge two histories\")",
+            "%s and %s belong to different swarms; rescue those of one swarm, and give the others to 'shoal reclaim'",
             r->sources[combine_report(r->combiner)->first_node].path, r->sources[source].path);
     } else if (source < r->options->source_count) {
         cli_error("--from %s: cannot read the node's data: %s; check the disk, or give only its chunks/",

@@ -204,10 +204,10 @@ static const struct {
     {"serve", "s3-cors-origin web-sse-for-clients"},
     {"web", "sse-for-clients"},
     {"sync", "hold no-hold"},
-    {"backup restore", "space bucket-settings lost"},
+    {"backup restore", "space bucket-settings lost no-files"},
     {"drain maintain remove", "host"},
     {"lost", "record accept"},
-    {"rescue", "save-to"},
+    {"rescue reclaim", "save-to"},
     {"setup", "disk ssd replace"},
 };
 

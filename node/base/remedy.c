@@ -17,8 +17,8 @@
 #define MOVE_DISKS                                                                                           \
     ". If a machine has died, move its disks (operations.md, \"Replace a dead machine\"). Only if they are " \
     "permanently lost, "
-#define SEE_OLD_COPY "(rescue.md, \"A node on an old copy\")"
-#define SEE_RETURN "(rescue.md, \"When a lost node returns\")"
+#define SEE_OLD_COPY "(rescue-rollback.md, \"A node on an old copy\")"
+#define SEE_RETURN "(rescue-return.md, \"When a lost node returns\")"
 #define IF_LOST_RESCUE MOVE_DISKS "{rescue}"
 
 static const char *const templates[REMEDY_KINDS] = {

@@ -205,6 +205,7 @@ static int take_source(struct combiner *m, uint32_t source) {
     rescue_loss(node, &loss);
     m->report.sources[source].has_node = true;
     m->report.sources[source].newest_ms = loss.newest_ms;
+    m->report.sources[source].stateless = loss.stateless;
     m->report.sources[source].installing = loss.installing;
     return 0;
 }
@@ -368,6 +369,9 @@ static int import_piece(struct txn *txn, struct disk_op *op) {
     }
     TRY(groups_replay(txn, &arc, rescue_group(m->nodes[m->source], m->group)));
     TRY(rivals_subtract(&m->left_behind, txn, &arc));
+    if (m->params.names_only) {
+        return 0;
+    }
     TRY(salvage_doubt_refs(txn, &arc));
     TRY(salvage_remove_marks(txn, &arc));
     TRY(salvage_abort_uploads(txn, &arc));
@@ -463,6 +467,10 @@ static void begin_audit(struct combiner *m) {
         .records_losses = records_losses(m),
         .events = {.lost = file_lost, .progress = audit_progress, .done = files_audited, .ctx = m}};
     repair_flush_losses(&m->walk, &m->params.events);
+    if (m->params.names_only) {
+        finish_step(m, 0);
+        return;
+    }
     int rc = file_audit_new(&params, &m->audit);
     if (rc != 0) {
         finish_step(m, rc);

@@ -22,6 +22,7 @@
 struct combine_params {
     struct disk *sources[COMBINE_SOURCES_MAX];
     uint32_t source_count;
+    bool names_only; /* for a preview that reads no chunk, and leaves the references as they are */
     struct random *random;
     struct file_audit_events events; /* `done` is called once after each of the three steps */
     /* Gets events.ctx, once for each source that has a FILE_LEFT_BEHIND or a SPACE_KEY_LEFT_BEHIND. */
@@ -34,6 +35,7 @@ struct combine_source {
     uint64_t newest_ms;       /* the time of its newest change, since 1970; 0: it has none */
     uint32_t arcs, arcs_used; /* arcs that it has, and those taken from it */
     uint32_t torn;            /* groups without their log, which begins after their state */
+    uint32_t stateless;       /* groups that are skipped, because they have only a log; they include the next */
     uint32_t installing;      /* groups that are skipped, because the installation of a snapshot was interrupted */
 };
 

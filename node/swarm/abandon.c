@@ -93,8 +93,8 @@ static void finish(struct abandonment *a, int status) {
 static void print_alternative(struct abandonment *a) {
     print(a, "If the disk of a lost node still works, use it instead: it may have newer data than the survivors.\n"
              "Unless that node was removed, move the disk to another machine, and start the node there. If it fails,\n"
-             "stop all nodes, and give all directories to 'shoal rescue --from'. After 'abandon', the disk can\n"
-             "supply only the data of known files.\n\n");
+             "stop all nodes, and give all directories to 'shoal rescue --from'. After 'abandon', 'shoal reclaim'\n"
+             "adds the disk's files, but its newer content of an existing file becomes a conflict.\n\n");
 }
 
 static void print_removed(struct abandonment *a) {

@@ -225,8 +225,10 @@ grep -q 'lacks its saved class or compression' "$work/stderr" || fail "it does n
 must put_text 3 plain/edited newer
 expect 1 "its settings, with a file that differs" shoal 3 restore -n --bucket-settings "$b" plain
 grep -q 'name one unchanged file' "$work/stderr" || fail "it advises: $(cat "$work/stderr")"
-must shoal 3 restore --bucket-settings "$b" plain/same
+refused 3 "no bucket" "only the settings of a file" shoal 3 restore --bucket-settings --no-files "$b" plain/same
+must shoal 3 restore --bucket-settings --no-files "$b" plain
 equal "--bucket-settings gives the storage policy" "$(shoal 3 bucket stat --json plain | jq -r .compress)" zstd
+must shoal 3 restore --bucket-settings "$b" plain/same
 
 must shoal 3 bucket create versioned versioning=enabled
 must put_text 3 versioned/page older

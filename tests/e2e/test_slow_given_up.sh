@@ -87,6 +87,10 @@ two_of_three() {
     start 3
     is_read_only 3
     await_reason 1 yielded 'merge the files of node 3'
+    stop_node 3
+    expect 0 'its files are reclaimed' shoal 1 reclaim --yes --undecided "$work/3"
+    has 1 survivor
+    start 3
     merge 3 1
     join_again 3 1
     expect 0 'its old identity is removed' shoal 1 remove 3

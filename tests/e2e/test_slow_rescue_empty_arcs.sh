@@ -46,7 +46,7 @@ ok "every loss is named, and every token has risen"
 
 mv "$work/3/chunks" "$work/shoal-chunks"
 rm -r "$work/3"
-refused 1 "^shoal: $work/backup: not a data directory" "a wrong path" shoal 1 reclaim "$work/backup"
+refused 1 "^shoal: $work/backup/packs: not a data directory" "a wrong path" shoal 1 reclaim "$work/backup/packs"
 expect 0 "the old disk has the chunks, without its SSD" shoal 1 reclaim "$work/shoal-chunks"
 wait_for 120 "the verdict ok" says 1 0 '^ok'
 

@@ -130,6 +130,15 @@ for day in monday:13 tuesday:11; do
 done
 ok "each file and key of two histories is kept, or listed with its directory"
 
+expect 7 "the directories cannot be erased yet" shoal 14 reclaim "$work/11" "$work/12" "$work/13"
+expect 0 "the remedy" shoal 14 reclaim --yes --undecided "$work/11" "$work/12" "$work/13"
+for day in monday tuesday; do
+    for name in $(seq -f "files/$day-%g" "$FILES") "private/$day"; do
+        shoal 14 cat "$name" >/dev/null || fail "$name is not back"
+    done
+    shoal 14 kv get app "$day" >/dev/null || fail "a key is not back"
+done
+
 # --- the names of unreadable files ----------------------------------------------------------------------------------
 
 shoal 14 bucket create tree layout=fs >/dev/null || fail "cannot create a file system"

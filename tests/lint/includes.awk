@@ -1,8 +1,8 @@
 # Reads "file PATH" for every C file, then "include PATH LINE <-or-quote NAME" for every include; prints violations.
 
-# The subfolders of these six only group files by subject, and count as their parent.
+# The subfolders of these only group files by subject, and count as their parent.
 function folder_of(path) {
-    if (match(path, /^(node\/store|node\/system|node\/machine|node\/groups|cli\/gateways\/s3|tests\/unit)\//)) return substr(path, 1, RLENGTH - 1)
+    if (match(path, /^(node\/store|node\/system|node\/machine|node\/groups|cli\/gateways\/s3|cli\/recovery|tests\/unit)\//)) return substr(path, 1, RLENGTH - 1)
     return sub(/\/[^\/]*$/, "", path) ? path : "."
 }
 

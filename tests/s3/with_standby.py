@@ -178,6 +178,35 @@ def test_a_merge_adds_restrictions_and_no_access(sites):
     wait_for("the saved policy", lambda: status(None, "plain") == 200)
 
 
+def test_a_reclaim_widens_no_access(sites: Sites) -> None:
+    def publish(s3, bucket):
+        grant = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+        s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [grant]}))
+
+    for bucket in "was-public", "is-public":
+        sites.s3.create_bucket(Bucket=bucket)
+        sites.s3.put_object(Bucket=bucket, Key="file", Body=b"text")
+    publish(sites.s3, "was-public")
+    sites.first.shoal("backup", "backup")
+    sites.second.shoal("bucket", "create", "is-public")
+    sites.second.main = sites.second.new_key("local")
+    sites.second.shoal("key", "allow", "local", "is-public", "--owner")
+    wait_for("the key", lambda: sites.far.raw("GET", "/is-public?policy", key=sites.second.main).status == 404)
+    publish(sites.far.client(sites.second.main), "is-public")
+
+    result = sites.second.run("reclaim", "--yes", "backup")
+    assert result.returncode == 7 and b"--accept-grants" in result.stdout and b"--add-keys intern" in result.stdout, result
+    assert sites.second.shoal("cat", "was-public/file") == "text"
+    assert sites.second.run("stat", "is-public/file").returncode == 3
+    assert "intern" not in sites.second.shoal("key", "ls")
+
+    sites.second.shoal("reclaim", "--yes", "--accept-grants", "--add-keys", "main,intern", "backup")
+    wait_for("the named key", lambda: sites.far.raw("GET", "/was-public/file", key=sites.intern).status == 200)
+    assert [sites.far.raw("GET", f"/{bucket}/file", key=None).status for bucket in ("is-public", "was-public")] == [200, 403]
+    sites.second.shoal("restore", "--bucket-settings", "--no-files", "backup", "was-public")
+    wait_for("the saved policy", lambda: sites.far.raw("GET", "/was-public/file", key=None).status == 200)
+
+
 def test_a_merge_keeps_a_conflict_under_its_denial(sites):
     sites.fill("docs")  # Its policy denies one name.
     sites.s3.put_bucket_versioning(Bucket="docs", VersioningConfiguration={"Status": "Enabled"})

@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
+#include "node/machine/contents.h"
 #include "node/machine/page_internal.h"
 #include "node/machine/fs/layout_internal.h"
 
@@ -87,6 +88,13 @@ int fence_row_check(struct slice value) {
     if (decode(value, &decoded) != 0) {
         return ERR_PROTOCOL;
     }
+    return 0;
+}
+
+int contents_decode_fence(struct slice value, struct fence *out) {
+    struct fence_value decoded;
+    TRY(decode(value, &decoded));
+    *out = decoded.fence;
     return 0;
 }
 

@@ -1,0 +1,56 @@
+/* Tells lost data from removed data; see fate.h. */
+#include "node/recovery/fate.h"
+
+#include "crypto/minmax.h"
+
+static uint64_t shared_ms(const struct fate_evidence *evidence, const struct fate_item *item) {
+    return MAX(evidence->shared_ms, item->shared_ms);
+}
+
+static enum fate fate_in_loss(const struct fate_evidence *evidence, const struct fate_loss *loss,
+                              const struct fate_item *item) {
+    if (item->position < loss->first || item->position > loss->last) {
+        return FATE_REMOVED;
+    }
+    const uint64_t kept_ms = loss->is_fork ? shared_ms(evidence, item) : loss->kept_ms;
+    if (loss->is_whole && item->stored_ms < kept_ms) {
+        const bool may_be_rival = loss->may_diverge && item->stored_ms >= item->shared_ms;
+        return item->may_be_later || may_be_rival ? FATE_UNCLEAR : FATE_REMOVED;
+    }
+    if (evidence->superseded_ms != 0 && evidence->superseded_ms < loss->time_ms) {
+        return FATE_UNCLEAR;
+    }
+    if (!loss->is_whole) {
+        return item->is_named ? FATE_LOST : FATE_UNCLEAR;
+    }
+    /* One millisecond can hold both the last change that survived and the first that did not. */
+    const bool may_have_survived = kept_ms != 0 && (item->may_be_earlier || item->stored_ms == kept_ms);
+    return may_have_survived ? FATE_UNCLEAR : FATE_LOST;
+}
+
+/* A rescue before protocol 13 has left only a higher era. A rollback of all nodes may have left nothing, but it has
+ * also taken every later version of the source. */
+static enum fate fate_without_loss(const struct fate_evidence *evidence, const struct fate_item *item) {
+    const bool is_unbroken = evidence->is_replicated && evidence->swarm_era == evidence->source_era;
+    if (is_unbroken && !item->may_be_later && item->stored_ms < shared_ms(evidence, item)) {
+        return FATE_REMOVED;
+    }
+    return FATE_UNCLEAR;
+}
+
+enum fate fate_of(const struct fate_evidence *evidence, const struct fate_item *item) {
+    if (!evidence->is_related) {
+        /* Only a restore or a rescue gives a swarm the data of another, and each raises the era. */
+        return evidence->swarm_era == 0 && evidence->superseded_ms == 0 ? FATE_LOST : FATE_UNCLEAR;
+    }
+    enum fate fate = FATE_REMOVED;
+    bool has_later_loss = false;
+    for (size_t i = 0; i < evidence->loss_count; i++) {
+        if (evidence->losses[i].time_ms >= item->stored_ms) {
+            const enum fate in_loss = fate_in_loss(evidence, &evidence->losses[i], item);
+            fate = MAX(fate, in_loss);
+            has_later_loss = true;
+        }
+    }
+    return has_later_loss ? fate : fate_without_loss(evidence, item);
+}
