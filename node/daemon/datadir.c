@@ -600,7 +600,8 @@ static int remove_directory(int parent, const char *name, bool is_store) {
         if (unlinkat(dirfd(list), entry->d_name, 0) == 0) {
             continue;
         }
-        if (errno != EISDIR || !is_store) {
+        const bool is_directory = errno == EISDIR || errno == EPERM; /* of Linux, and of POSIX */
+        if (!is_directory || !is_store) {
             failed = -1;
             continue;
         }

@@ -5,7 +5,6 @@
  * too, but its TCP queries have no timeout. */
 #define CARES_NO_DEPRECATED /* the replacements need a newer c-ares than Debian 12 has */
 #include <ares.h>
-#include <arpa/nameser.h>
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -17,6 +16,8 @@
 #include "node/uv/net_internal.h"
 
 #define SERVICE "_shoal._tcp."
+#define CLASS_IN 1             /* RFC 1035 §3.2.4 */
+#define TYPE_SRV 33            /* RFC 2782 */
 #define FOUND_MAX 64           /* records that are used */
 #define SERVER_TIMEOUT_MS 2000 /* for each name server, in the first round */
 #define ROUNDS 2
@@ -99,7 +100,7 @@ static void lookup_run(uv_work_t *work) {
     if (l->status != ARES_SUCCESS) {
         return;
     }
-    ares_query(channel, l->name, ns_c_in, ns_t_srv, response_received, l);
+    ares_query(channel, l->name, CLASS_IN, TYPE_SRV, response_received, l);
     while (!l->finished && !atomic_load(&l->cancelled)) {
         poll_sockets(channel);
     }

@@ -142,6 +142,7 @@ BEGIN {
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|syslog)\\.h$", world)
     foreign("^dlfcn\\.h$", "tests/unit tests/e2e/powercut tests/e2e/preload") # the product uses crypto/library.h
     foreign("^(sys|net|netinet|arpa|linux)/", world)
+    except("node/system/macos/include/additions.h", "dlfcn.h")
     except("node/system/windows/libc/dlfcn.c", "dlfcn.h")
     except("crypto/library.c", "dlfcn.h")
     except("crypto/libcrypto.h", "openssl/evp.h openssl/md5.h openssl/sha.h")

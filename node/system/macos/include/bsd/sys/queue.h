@@ -1,0 +1,2 @@
+/* macOS has this header of libbsd itself. */
+#include <sys/queue.h>
