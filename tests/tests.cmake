@@ -150,7 +150,7 @@ if(NOT SHOAL_SANITIZE)
   set_tests_properties(sim_short_seed PROPERTIES LABELS sim TIMEOUT 600 COST 100)
 
   foreach(kind dead-disks dead-majority dead-root dead-stale dead-rewritten dead-in-turn role-change coding-change
-               rotten-chunks rotten-rows bad-page sole-voter)
+               rotten-chunks rotten-rows bad-page sole-voter rolled-back)
     string(REPLACE - _ name sim_disaster_${kind})
     add_simulation(${name} $<TARGET_FILE:shoal-simnet> --disaster ${kind} --seeds 1..4)
     set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 600)

@@ -104,9 +104,11 @@ static bool copy_all(struct disaster *d) {
 }
 
 bool copiers_run(struct disaster *d) {
+    const struct prng before = d->prng;
     if (!d->lacks_record && copy_all(d)) {
         console_log(d, "the mirrors and the backup have run");
     }
+    d->prng = before; /* It has only chosen hosts. */
     return console_may_continue(d);
 }
 

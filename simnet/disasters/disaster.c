@@ -15,12 +15,15 @@
 #define SEED_EVERY 3
 #define KIND_STREAM 71
 #define RUN_STREAM 72
+#define BYSTANDER_STREAM 79
 #define CAPACITY_BYTES ((uint64_t)1 << 30)
 #define HASTE_CHANCE (PRNG_MILLION / 2)
 #define WRITERS_CHANCE (PRNG_MILLION / 2)
 #define SPARE_HOSTS 2
 #define OFFLINE_CHANCE (PRNG_MILLION / 6)
 #define OFFLINE_PROTOCOL 11
+#define UNRECORDED_PROTOCOL 12
+#define UNRECORDED_EVERY 2
 #define FIRST_FILES 30
 #define LAST_FILES 12
 #define OUT_AFTER_MS_MIN 20000
@@ -61,6 +64,13 @@ const char *disaster_of_seed(uint64_t seed) {
     return chosen;
 }
 
+static void cap_protocol(struct disaster *d, uint32_t protocol) {
+    d->lacks_record = true;
+    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+        swarm_node(&d->stage.swarm, host)->protocol_cap = protocol;
+    }
+}
+
 static void create_hosts(struct disaster *d, const struct disaster_kind *kind) {
     struct swarm_options options = {.seed = d->options->seed,
                                     .bits = 3,
@@ -74,10 +84,9 @@ static void create_hosts(struct disaster *d, const struct disaster_kind *kind) {
     options.nodes += SPARE_HOSTS;
     swarm_init(&d->stage.swarm, &options);
     if (kind->loses_quorums && prng_chance(&d->prng, OFFLINE_CHANCE)) {
-        d->lacks_record = true;
-        for (uint32_t host = 1; host <= options.nodes; host++) {
-            swarm_node(&d->stage.swarm, host)->protocol_cap = OFFLINE_PROTOCOL;
-        }
+        cap_protocol(d, OFFLINE_PROTOCOL);
+    } else if (kind->is_also_unrecorded && options.seed % UNRECORDED_EVERY == 1) {
+        cap_protocol(d, UNRECORDED_PROTOCOL);
     }
     history_init(&d->stage.history, d->stage.swarm.sim);
     workload_init(&d->stage.load, &d->stage.swarm, &d->stage.history);
@@ -93,7 +102,7 @@ static bool prepare(struct disaster *d) {
     if (d->stage.swarm.replicas >= 3 && !console_require(d, code)) {
         return false;
     }
-    d->has_writers = prng_chance(&d->prng, WRITERS_CHANCE);
+    d->has_writers = prng_chance(&d->bystanders, WRITERS_CHANCE);
     return inventory_store(d, FIRST_FILES) && copiers_run(d) && console_wait(d, SETTLED_SECONDS);
 }
 
@@ -223,6 +232,7 @@ void disaster_play(const struct run_options *options, struct run_result *result)
     d->options = options;
     d->stage.result = result;
     prng_init(&d->prng, options->seed, PRNG_SCENARIO, RUN_STREAM);
+    prng_init(&d->bystanders, options->seed, PRNG_SCENARIO, BYSTANDER_STREAM);
     create_hosts(d, kind);
 
     result->passed = kind->play ? kind->play(d) : run_phases(d, kind);

@@ -54,7 +54,8 @@ struct disaster {
     const struct run_options *options;
     struct stage stage;
     struct prng prng;
-    struct plan plan; /* Only household.c has one. */
+    struct prng bystanders; /* for writers, copiers and old disks, so that they do not change the disaster of a seed */
+    struct plan plan;       /* Only household.c has one. */
     struct user_result response;
     struct inventory_file files[INVENTORY_MAX];
     uint32_t file_count;
@@ -85,6 +86,7 @@ struct disaster_kind {
     bool (*strike)(struct disaster *d);
     bool is_drawn;                    /* Ordinary seeds draw it. Otherwise it runs only by its name. */
     bool loses_quorums;               /* Some runs use protocol 11, which has only the offline rescue. */
+    bool is_also_unrecorded;          /* Some runs use protocol 12, in which no record of loss keeps chunks. */
     bool (*play)(struct disaster *d); /* Replaces all phases, for a kind without `strike`. */
 };
 const struct disaster_kind *disaster_kind_at(size_t index); /* NULL after the last one. */

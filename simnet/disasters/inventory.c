@@ -38,7 +38,7 @@ static struct user_request add_file(struct disaster *d) {
                                     .has_name = true,
                                     .has_content = true};
     if (index % LARGE_EVERY == LARGE_EVERY - 1) {
-        file->size += prng_range(&d->prng, 1, MORE_CHUNKS_MAX) * CHUNK_PLAIN_MAX;
+        file->size += (1 + file->content % MORE_CHUNKS_MAX) * CHUNK_PLAIN_MAX;
     }
     snprintf(file->name, sizeof(file->name), "%s/file %" PRIu32, index % 2 == 0 ? INVENTORY_PLAIN : INVENTORY_CODED,
              index);

@@ -137,6 +137,7 @@ static bool strike_disks(struct disaster *d) {
     if (!store_later_files(d)) {
         return false;
     }
+    d->has_writers = prng_chance(&d->prng, HALF);
     inventory_begin_puts(d);
     if (!stage_run_until(&d->stage, prng_below(&d->prng, PUT_US), NULL, NULL)) {
         return false;
@@ -359,7 +360,7 @@ static const struct disaster_kind kinds[] = {
     {"dead-disks", shape_large, strike_disks, .is_drawn = true, .loses_quorums = true},
     {"dead-majority", shape_small, strike_disks, .is_drawn = true, .loses_quorums = true},
     {"dead-root", shape_one_arc, strike_root, .is_drawn = true, .loses_quorums = true},
-    {"dead-stale", shape_six, strike_stale, .is_drawn = true},
+    {"dead-stale", shape_six, strike_stale, .is_drawn = true, .is_also_unrecorded = true},
     {"dead-in-turn", shape_five, strike_in_turn, .is_drawn = true},
     {"role-change", shape_three, strike_role_change, .is_drawn = true},
     {"coding-change", shape_three, strike_coding_change, .is_drawn = true},
@@ -367,7 +368,7 @@ static const struct disaster_kind kinds[] = {
     {"sole-voter", shape_pair, strike_sole_voter, .is_drawn = true},
     {"rotten-rows", shape_unreplicated, strike_rows, .is_drawn = true},
     {"bad-page", shape_unreplicated, strike_page, .is_drawn = true},
-    {"dead-rewritten", shape_six, strike_stale_names, .is_drawn = true},
+    {"dead-rewritten", shape_six, strike_stale_names, .is_drawn = true, .is_also_unrecorded = true},
     {"given-up", given_up_shape, .play = given_up_play, .is_drawn = true},
     {"rolled-back", shape_small, strike_rollback, .is_drawn = true},
     {"household", household_shape, .play = household_play},

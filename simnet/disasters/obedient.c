@@ -366,10 +366,13 @@ static bool follow_refused_starts(struct disaster *d) {
 
 /* Scheduled copies and old disks do not wait for the end of the recovery. */
 static bool run_bystanders(struct disaster *d) {
-    if (prng_chance(&d->prng, BYSTANDER_CHANCE) && !copiers_run(d)) {
+    if (prng_chance(&d->bystanders, BYSTANDER_CHANCE) && !copiers_run(d)) {
         return false;
     }
-    return !d->has_consented || !prng_chance(&d->prng, BYSTANDER_CHANCE) || old_disks_hand_back(d, 1);
+    const struct prng before = d->prng;
+    const bool good = !d->has_consented || !prng_chance(&d->bystanders, BYSTANDER_CHANCE) || old_disks_hand_back(d, 1);
+    d->prng = before;
+    return good;
 }
 
 bool obedient_recover(struct disaster *d) {
