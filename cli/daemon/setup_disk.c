@@ -88,14 +88,16 @@ static bool find_sharing_disk(const struct setup_disk *disks, size_t count, char
     return is_found;
 }
 
-/* An earlier release may have put a node there. Its setup must stay repeatable, also on a new system disk. */
-static bool check_own_space(const struct setup_disk *disks, size_t count, const char *mount_point) {
+/* An earlier release may have put a node there. Its setup and its replacement must still work, also on a new system
+ * disk. */
+static bool check_own_space(const struct setup_disk *disks, size_t count, const char *mount_point, bool is_replaced) {
     char other[SETUP_NAME_SIZE];
     if (!find_sharing_disk(disks, count, other)) {
         return true;
     }
-    if (has_files(disks[count].data) || has_files(disks[count].chunks)) {
-        cli_error("warning: --disk %s is on the same file system or pool as the disk %s, so their nodes fill up and "
+    const bool had_node = is_replaced || has_files(disks[count].data) || has_files(disks[count].chunks);
+    if (had_node || disks[count].storage.has_quota) {
+        cli_error("warning: --disk %s is on the same file system or pool as the disk %s, so their nodes "
                   "fail together",
                   mount_point, other);
         return true;
@@ -106,7 +108,7 @@ static bool check_own_space(const struct setup_disk *disks, size_t count, const 
     return false;
 }
 
-bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *mount_point) {
+bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *mount_point, bool is_replaced) {
     struct setup_disk *disk = &disks[count];
     const char *problem = read_mount_point(mount_point, disk);
     for (size_t i = 0; !problem && i < count; i++) {
@@ -120,7 +122,7 @@ bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *moun
         cli_error("--disk %s: %s", mount_point, problem);
         return false;
     }
-    if (!check_own_space(disks, count, mount_point)) {
+    if (!check_own_space(disks, count, mount_point, is_replaced)) {
         return false;
     }
     return setup_system_check_dir(disk->chunks);

@@ -14,6 +14,7 @@ struct sys_storage {
     /* The pools from which it takes its space, with the lowest id first. Only a union of disks has several. */
     uint64_t pools[SYS_POOLS_MAX];
     unsigned pool_count;
+    bool has_quota; /* it can use only a part of the pool, so its free space is its own */
 };
 
 /* `dir` is as in openat(2). The result is all zeros if the directory cannot be examined. Without /proc, and on a plain

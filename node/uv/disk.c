@@ -424,7 +424,7 @@ static int locate_stores(struct disk *d) {
         const struct sys_storage storage = sys_storage_of(AT_FDCWD, existing);
         w->device = storage.file_system;
         if (env == DISK_CHUNKS) {
-            d->file_system = file_system_fingerprint(storage.pools[0]);
+            d->file_system = file_system_fingerprint(storage.has_quota ? storage.file_system : storage.pools[0]);
         }
         w->file_limit = INT64_MAX;
         if (!d->read_only[env]) {

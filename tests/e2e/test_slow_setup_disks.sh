@@ -217,7 +217,11 @@ wait_for 60 "the swarm is ok with the right mounts" is_ok_with 3
 swap_disk d1
 shoal get file - | cmp -s - "$work/file" || fail "commands do not use another disk's node"
 refused 1 'lacks the chunks .*add --replace' "an empty disk" shoal setup --disk /mnt/d1
-expect 0 "--replace accepts it" shoal setup --disk /mnt/d1 --replace
+mkdir -p /mnt/d1/older/chunks
+ln -s /mnt/d1/older /etc/shoal/disks/older
+expect 0 "--replace accepts it, also on the pool of another node" shoal setup --disk /mnt/d1 --replace
+said_once 'warning: .* as the disk older' "the replacement" "$work/stderr"
+rm /etc/shoal/disks/older
 grep -q 'Keep the old disk' "$work/stdout" || fail "no advice on the old disk"
 ! grep 'cannot supply' "$work/stderr" || fail "a needless warning"
 wait_for 60 "the new disk is filled" has_file /mnt/d1/shoal-chunks

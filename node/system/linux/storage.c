@@ -14,7 +14,8 @@
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
-#define LAYERS_MAX 3 /* A mount may hide its own lower layer, whose path then leads back to it. */
+#define LAYERS_MAX 3  /* A mount may hide its own lower layer, whose path then leads back to it. */
+#define QUOTA_PARTS 4 /* A quota that hides less of the pool leaves little of it to another node. */
 #define FD_INFO_SIZE 256
 #define BRANCHES_SIZE 8192
 #define MOUNT_ID_LABEL "mnt_id:"
@@ -154,9 +155,36 @@ static void add_branches(struct sys_storage *storage, const char *mount_point, u
     }
 }
 
+static uint64_t available_bytes(const struct statvfs *fs) {
+    return (uint64_t)fs->f_bavail * fs->f_frsize;
+}
+
+/* A dataset without a quota has the free space of the pool's top dataset. Returns false if that is not mounted. */
+static bool dataset_has_quota(int fd, const struct mount_row *dataset) {
+    const size_t name_size = strcspn(dataset->source, "/");
+    struct mount_row row = {0};
+    struct statvfs own, top;
+    size_t capacity = 0;
+    bool is_found = false;
+    FILE *table = fopen("/proc/self/mountinfo", "re");
+    if (!table) {
+        return false;
+    }
+    while (!is_found && getline(&row.line, &capacity, table) > 0) {
+        if (split_row(&row) && strcmp(row.type, dataset->type) == 0) {
+            is_found = strlen(row.source) == name_size && strncmp(row.source, dataset->source, name_size) == 0;
+        }
+    }
+    const bool is_measured = is_found && statvfs(unescape(row.point), &top) == 0 && fstatvfs(fd, &own) == 0;
+    (void)fclose(table);
+    free(row.line);
+    return is_measured && available_bytes(&own) < available_bytes(&top) / QUOTA_PARTS * (QUOTA_PARTS - 1);
+}
+
 static void add_pools_below(struct sys_storage *storage, int fd, const struct mount_row *row, unsigned depth) {
     if (strcmp(row->type, "zfs") == 0 || strcmp(row->type, "fuse.zfs") == 0) {
         add_named_pool(storage, row->source, strcspn(row->source, "/")); /* POOL/DATASET */
+        storage->has_quota = dataset_has_quota(fd, row);
     } else if (strcmp(row->type, "overlay") == 0 || strcmp(row->type, "fuse.fuse-overlayfs") == 0) {
         add_overlay(storage, fd, row->options, depth);
     } else if (strcmp(row->type, "fuse.mergerfs") == 0) {
