@@ -587,8 +587,12 @@ static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out
     under -= explained;
     add_arcs(s, under, "is", "are", out);
     phrase_add(out->problem, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
-    if (count_members(s, is_part_time_away) > 0) {
-        phrase_add(out->problem, ", which may need a part-time node to return");
+    if (explain_paused(s, out) || count_members(s, is_part_time_away) == 0) {
+        return true;
+    }
+    phrase_add(out->problem, ", which may need a part-time node to return");
+    if (!facts_find(s->facts, FACT_REPAIR, 0)) { /* No reachable node has anything left to fetch. */
+        out->advice = (struct remedy){.kind = REMEDY_START_OR_REMOVE, .nodes = list_members(s, is_part_time_away)};
     }
     return true;
 }

@@ -3,13 +3,28 @@
 
 #include "cli/lib/core/verdict_members_internal.h"
 
+static bool has_replicas(const struct client_member *member) {
+    return member->replicas > 0;
+}
+
+static bool is_full_with_replicas(const struct client_member *member) {
+    return disk_is_full(member) && has_replicas(member);
+}
+
+/* Whether all replicas are in place on other nodes than the full ones, which then degrade nothing (I22). */
+static bool full_disks_are_unused(const struct swarm_seen *s) {
+    const bool is_in_place = s->status->u.status_reply.arcs_under == 0 && count_members(s, has_replicas) > 0;
+    return is_in_place && count_members(s, is_full_with_replicas) == 0;
+}
+
 bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *fit = facts_find(s->facts, FACT_FILES_FIT, 0);
     struct node_list low = {0};
     bool limits_fit = false;
+    const bool lists_full = full_disks_are_unused(s);
     for (size_t i = 0; i < s->count; i++) {
         const struct client_member *member = &s->members[i];
-        if (!serves_now(member) || member->disk != DISK_WORKS) {
+        if (!serves_now(member) || !(member->disk == DISK_WORKS || (lists_full && disk_is_full(member)))) {
             continue;
         }
         const struct fact *usable = facts_find(s->facts, FACT_USABLE, member->node);
@@ -44,7 +59,7 @@ bool verdict_reason_metadata(const struct swarm_seen *s, struct verdict_reason *
 /* The remedy names the directories of one node, preferably of one that cannot free space by itself. */
 bool verdict_reason_full(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *worst = NULL;
-    if (count_members(s, disk_is_full) == 0) {
+    if (count_members(s, disk_is_full) == 0 || full_disks_are_unused(s)) {
         return false;
     }
 

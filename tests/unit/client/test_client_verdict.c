@@ -57,7 +57,7 @@ static const struct situation situations[] = {
      STATUS(ARCS(60, 4, 0), COPIES = {0, 0, 44, 20}),
      {{UP}, {UP}, {UP}, {AWAY}},
      "degraded: 4 of 64 arcs are still moving to their assigned nodes, which may need a part-time node to return; "
-     "wait: rebalancing is automatic\n"
+     "start it again, or remove it with 'shoal remove'\n"
      "ok: node 4 is part-time and away: 44 of 64 arcs have 2 of 3 replicas\n"},
     {"a witness",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}),
