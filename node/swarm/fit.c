@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "crypto/minmax.h"
+#include "node/chunks/repair_progress.h"
 #include "node/swarm/survey_internal.h"
 
 #define SPACE_BITS 5         /* significant bits of a reported space, so that equal disks report the same */
@@ -14,11 +15,9 @@
 #define WRITERS_WAIT_MS 20000                  /* on a full disk that is about to give up arcs */
 #define BURST_BYTES ((uint64_t)1 << 30)        /* Clients may write this much between two looks. */
 #define JUDGE_EVERY_MS 10000
-#define OMISSIONS_MAX 8 /* Each costs a placement. */
-#define FAR_LARGER 4
 
-#define NEARLY_ALL(x) ((x) - (x) / 10)
 #define TARGET_FILL(x) ((x) - (x) / 5)
+#define LAST_PERCENT(x) ((x) - (x) / 100)
 #define CLEARLY_LESS(x) ((x) / 4 * 3)
 #define SOMEWHAT_MORE(x) ((x) + (x) / 8)
 
@@ -33,6 +32,7 @@ struct fit_look {
     uint32_t arriving, leaving; /* votes that it has yet to get, and to give up */
     uint64_t fitting;           /* arcs of the mean size that reach the target fill */
     bool is_full;
+    bool is_paused; /* an arriving arc waits for space */
     bool has_new_share;
     bool is_pressed; /* it is full, or has become nearly full while it ran */
     bool overflows;  /* it has yet to receive a share that does not fit */
@@ -107,7 +107,9 @@ static bool follow_space(const struct fit_look *look) {
         state->matched_ms = look->now_ms;
         return true;
     }
-    if (look->now_ms < state->matched_ms + CHANGE_HOLD_MS) {
+    const bool was_short = !state->had_space || look->row->fit.is_limited; /* so this is no passing download */
+    const bool cannot_wait = has_shrunk && look->is_full && was_short;
+    if (look->now_ms < state->matched_ms + CHANGE_HOLD_MS && !cannot_wait) {
         return has_grown && (look->is_pressed || look->overflows);
     }
     if (has_grown) {
@@ -117,90 +119,6 @@ static bool follow_space(const struct fit_look *look) {
         report_space(look);
     }
     return !state->is_pending;
-}
-
-/* ---- whether a limit helps --------------------------------------------------------------------------------------- */
-
-/* Omits this node and the others that cannot hold arcs above `arc_bytes`, and returns the outlook of the rest. Its
- * `copies` are 0 if none is left. */
-static struct layout_outlook assess_larger_nodes(const struct fit_look *look, struct swarm_layout layout,
-                                                 uint64_t arc_bytes) {
-    struct space_survey *s = look->survey;
-    for (size_t i = 0; i < members_count(look->roster->members); i++) {
-        const struct member *row = members_at(look->roster->members, i);
-        struct surveyed_node *node = &s->nodes[row->node];
-        const bool is_tight = node->placed > 0 && node->disk.space_bytes / node->placed <= arc_bytes;
-        node->is_omitted = is_tight || row->fit.is_limited || row == look->row;
-    }
-    for (int i = 0; i < OMISSIONS_MAX; i++) {
-        const struct layout_outlook rest = survey_assess(s, layout);
-        if (rest.copies == 0 || rest.holds_bytes / s->arcs > arc_bytes) {
-            return rest;
-        }
-        s->nodes[rest.tightest].is_omitted = true;
-    }
-    return (struct layout_outlook){0};
-}
-
-/* Whether this node votes in an arc that has no majority without the omitted nodes and a full witness. */
-static bool stops_writes(const struct fit_look *look) {
-    for (uint32_t arc = 0; arc < look->survey->arcs; arc++) {
-        const uint32_t *voters = NULL;
-        const unsigned count = placement_of(look->roster->placement, arc, &voters);
-        unsigned omitted = 0;
-        bool votes = false;
-        for (unsigned k = 0; k < count; k++) {
-            const struct surveyed_node *voter = &look->survey->nodes[voters[k]];
-            const bool is_full_witness =
-                voter->placed == 0 && voter->disk.used_bytes >= NEARLY_ALL(voter->disk.space_bytes);
-            omitted += voter->is_omitted || is_full_witness;
-            votes |= voters[k] == look->row->node;
-        }
-        if (votes && 2 * omitted >= count) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Whether an older data node is not omitted or, with `or_steady`, any steady one. */
-static bool leaves_older_node(const struct fit_look *look, bool or_steady) {
-    for (size_t i = 0; i < members_count(look->roster->members); i++) {
-        const struct member *row = members_at(look->roster->members, i);
-        const bool counts = row->node < look->row->node || (or_steady && row->role == MEMBER_STEADY);
-        if (counts && member_keeps_data(row) && !look->survey->nodes[row->node].is_omitted) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool judge_limit(const struct fit_look *look) {
-    const struct swarm_layout layout = {.replicas = table_replicas(look->roster).count};
-    const uint64_t arc_bytes = look->disk.space_bytes / look->placed;
-    const struct layout_outlook all = survey_assess(look->survey, layout);
-    const struct layout_outlook rest = assess_larger_nodes(look, layout, SOMEWHAT_MORE(arc_bytes));
-    if (all.copies == 0 || rest.copies == 0 || !leaves_older_node(look, true)) {
-        return false;
-    }
-
-    const bool is_replaced =
-        rest.voters >= all.voters && rest.copies >= MIN(all.copies, 2) && rest.host_limit <= all.host_limit;
-    if (is_replaced || look->row->fit.is_limited) {
-        return true;
-    }
-    if (look->survey->has_leaver) {
-        return false; /* Its replicas would be dropped instead of moved. */
-    }
-    const bool keeps_its_votes = look->fitting >= look->survey->nodes[look->row->node].votes;
-    if (look->overflows && (look->has_new_share || keeps_its_votes)) {
-        return true;
-    }
-    if (!stops_writes(look)) {
-        return false;
-    }
-    const struct layout_outlook far_larger = assess_larger_nodes(look, layout, FAR_LARGER * arc_bytes);
-    return far_larger.copies > 0 && leaves_older_node(look, false);
 }
 
 /* ---- the limit --------------------------------------------------------------------------------------------------- */
@@ -222,10 +140,25 @@ static uint64_t arcs_to_keep(const struct fit_look *look) {
         return look->fitting;
     }
     const uint64_t swept_ms = look->roster->fit.left_ms + SWEEP_MS + look->disk.used_bytes / SWEEP_BYTES_PER_MS;
-    if (look->is_full && look->now_ms >= swept_ms) {
+    if ((look->is_full || look->is_paused) && look->now_ms >= swept_ms) {
         return (uint64_t)look->placed * 3 / 4;
     }
     return look->placed;
+}
+
+/* A node that still has space judges the limit that it will need, so that writers wait for it once it is full. */
+static enum limit_verdict judge_limit(const struct fit_look *look, uint64_t arcs) {
+    const bool keeps_its_votes = arcs >= look->survey->nodes[look->row->node].votes;
+    struct limit_request request = {.arcs = (uint32_t)arcs,
+                                    .arc_bytes = look->survey->arc_bytes,
+                                    .declines_share = look->overflows && (look->has_new_share || keeps_its_votes)};
+    if (arcs == look->placed) {
+        request.arcs = look->placed * 3 / 4;
+    }
+    if (!look->overflows) {
+        request.arc_bytes += (look->disk.space_bytes - look->disk.used_bytes) / look->placed;
+    }
+    return limit_judge(look->survey, &request);
 }
 
 static void lower_limit(const struct fit_look *look) {
@@ -237,13 +170,18 @@ static void lower_limit(const struct fit_look *look) {
         state->may_yield = false;
         return;
     }
-    const bool may_act = is_short && (state->may_yield || (look->overflows && look->has_new_share));
-    if (may_act || state->judged_epoch != epoch || look->now_ms >= state->judged_ms + JUDGE_EVERY_MS) {
-        state->may_yield = judge_limit(look);
-        state->judged_epoch = epoch;
-        state->judged_ms = look->now_ms;
+    const bool is_urgent =
+        look->is_full || look->overflows || look->disk.used_bytes >= LAST_PERCENT(look->disk.space_bytes);
+    const bool may_act = is_short && is_urgent && (state->may_yield || (look->overflows && look->has_new_share));
+    if (!may_act && state->judged_epoch == epoch && look->now_ms < state->judged_ms + JUDGE_EVERY_MS) {
+        return;
     }
-    if (is_short && state->may_yield) {
+    const bool is_settled = state->judged_epoch == epoch; /* The pings of a new member show its space by now. */
+    const enum limit_verdict verdict = judge_limit(look, arcs);
+    state->may_yield = verdict != LIMIT_REFUSED;
+    state->judged_epoch = epoch;
+    state->judged_ms = look->now_ms;
+    if (is_short && state->may_yield && (is_urgent || (verdict == LIMIT_HARMLESS && is_settled))) {
         state->left_ms = look->now_ms;
         state->yields_until_ms = look->now_ms + WRITERS_WAIT_MS;
         report_limit(look, arcs);
@@ -297,6 +235,12 @@ static void measure(struct fit_look *look) {
     const bool is_new_learner = look->has_new_share && look->survey->nodes[look->row->node].votes == 0;
     const bool is_too_much = look->is_full || look->placed * look->survey->arc_bytes > look->disk.space_bytes;
     look->overflows = (look->arriving > 0 || is_new_learner) && is_too_much;
+    if (look->arriving > 0) {
+        struct repair_progress progress;
+        chunks_repair_progress(look->roster->params.chunks, &progress);
+        look->is_paused = progress.paused_arcs > 0;
+        look->overflows |= look->is_paused;
+    }
     if (look->leaving > 0) {
         state->left_ms = look->now_ms;
     }

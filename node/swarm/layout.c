@@ -65,10 +65,10 @@ static void add_alternatives(const struct space_survey *s, struct layout_candida
         add_candidate(s, (struct swarm_layout){.replicas = replicas}, list);
     }
     for (uint32_t replicas = TOLERANT_VOTERS; witness && replicas > 1; replicas--) {
-        add_candidate(s, (struct swarm_layout){replicas, witness->node, MEMBER_STEADY}, list);
+        add_candidate(s, (struct swarm_layout){replicas, witness->node, .role = MEMBER_STEADY}, list);
     }
     if (smallest) {
-        add_candidate(s, (struct swarm_layout){TOLERANT_VOTERS, smallest->node, MEMBER_WITNESS}, list);
+        add_candidate(s, (struct swarm_layout){TOLERANT_VOTERS, smallest->node, .role = MEMBER_WITNESS}, list);
     }
 }
 
@@ -103,11 +103,22 @@ static bool is_accepted(const struct roster *r, struct swarm_layout layout) {
     return forecast.too_small == 0 || !(adds_replicas || forecast.decodes);
 }
 
+/* The mean replica omits the journal, and may be coded. A node with all arcs shows what a whole copy takes. */
+static uint64_t copy_bytes(const struct space_survey *s) {
+    uint64_t bytes = s->arc_bytes * s->arcs;
+    for (const struct surveyed_node *node = s->nodes; node < s->nodes + s->size; node++) {
+        if (node->placed == s->arcs) {
+            bytes = MAX(bytes, node->disk.used_bytes);
+        }
+    }
+    return bytes;
+}
+
 /* A new layout must leave room to grow. Equal disks that are full need more space, not fewer copies. */
 static const struct layout_candidate *find_better(const struct space_survey *s, const struct layout_candidates *list) {
     const struct layout_outlook *now = &list->all[0].outlook;
     const struct layout_candidate *best = NULL;
-    const uint64_t stored_bytes = s->arc_bytes * s->arcs;
+    const uint64_t stored_bytes = copy_bytes(s);
     unsigned most = merits_of(list, now);
     if (placement_short_arcs(s->roster->placement) == 0) {
         most |= MERIT_FITS;
@@ -219,6 +230,9 @@ void layout_describe_join(const struct roster *r, const struct facts *facts, cha
     }
     if (with.voters == 2 && without.voters == 1 && own->placed > 0) {
         phrase_add(text, "; the price of the second copy is that the swarm needs both nodes");
+    }
+    if (with.voters < without.voters) {
+        phrase_add(text, "; it is now the only voter, until 'shoal set NODE role=steady' makes another node steady");
     }
     free(s);
 }

@@ -53,24 +53,31 @@ static void count_votes(struct space_survey *s) {
     }
 }
 
-/* A node that is still filling up has data of arcs in which it does not vote yet, so it is no measure of their size. */
+/* A node that is still filling up has data of arcs in which it does not vote yet, so it is no measure of their size.
+ * If all nodes are, the one that is furthest gives a lower bound. */
 static void measure_members(struct space_survey *s) {
     const struct roster *r = s->roster;
-    uint64_t used_bytes = 0, replicas = 0;
+    uint64_t used_bytes = 0, replicas = 0, least_bytes = 0;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
         struct surveyed_node *node = &s->nodes[row->node];
         node->disk = survey_space_of(r, row);
         node->placed = placement_load(r->placement, row->node);
         s->has_leaver |= node->votes > 0 && !member_serves(row);
-        const bool is_filled = node->votes > 0 && node->votes >= node->placed;
-        if (is_filled && node->disk.is_measured && !groups_is_witness(r->params.groups, row->node)) {
-            used_bytes += survey_data_bytes(row, node->disk.used_bytes);
+        if (node->votes == 0 || !node->disk.is_measured || groups_is_witness(r->params.groups, row->node)) {
+            continue;
+        }
+        const uint64_t data_bytes = survey_data_bytes(row, node->disk.used_bytes);
+        if (node->votes >= node->placed) {
+            used_bytes += data_bytes;
             replicas += node->votes;
+        } else {
+            least_bytes = MAX(least_bytes, data_bytes / node->placed);
         }
     }
-    s->is_complete &= replicas > 0;
-    s->arc_bytes = MIN(used_bytes / MAX(replicas, 1), HOLDS_MAX / s->arcs) + 1;
+    s->is_complete &= replicas > 0 || least_bytes > 0;
+    const uint64_t mean_bytes = replicas > 0 ? used_bytes / replicas : least_bytes;
+    s->arc_bytes = MIN(mean_bytes, HOLDS_MAX / s->arcs) + 1;
 }
 
 struct space_survey *survey_new(const struct roster *r) {
@@ -99,8 +106,11 @@ static int fill_table(const struct space_survey *s, struct swarm_layout layout, 
     bool has_data_node = false;
     for (size_t i = 0; i < members_count(now); i++) {
         struct member row = *members_at(now, i);
-        row.fit.is_limited = false;
-        survey_anticipate(s->roster, &row);
+        row.fit.is_limited = layout.has_limits && s->nodes[row.node].trial.is_limited;
+        row.fit.arcs_max = s->nodes[row.node].trial.arcs_max;
+        if (!layout.has_limits) {
+            survey_anticipate(s->roster, &row);
+        }
         if (row.node == layout.node) {
             row.role = layout.role;
         }
@@ -123,31 +133,31 @@ static struct layout_outlook outlook_of(const struct space_survey *s, const stru
             continue;
         }
         const uint64_t holds_bytes = MIN(s->nodes[node].disk.space_bytes / load, HOLDS_MAX / s->arcs) * s->arcs;
-        if (holds_bytes < outlook.holds_bytes) {
-            outlook.holds_bytes = holds_bytes;
-            outlook.tightest = node;
-        }
+        outlook.holds_bytes = MIN(outlook.holds_bytes, holds_bytes);
         replicas += load;
     }
-    outlook.host_limit = placement_host_limit(placement);
     outlook.witness = placement_witness(placement);
     outlook.copies = (unsigned)(replicas / s->arcs);
     CHECK(outlook.copies > 0);
     return outlook;
 }
 
-struct layout_outlook survey_assess(const struct space_survey *s, struct swarm_layout layout) {
-    struct layout_outlook outlook = {0};
+struct placement *survey_place(const struct space_survey *s, struct swarm_layout layout) {
     struct members *table = NULL;
     struct placement *placement = NULL;
-    if (members_new(&table) != 0 || fill_table(s, layout, table) != 0) {
-        goto done;
+    if (members_new(&table) == 0 && fill_table(s, layout, table) == 0) {
+        (void)placement_new(table, s->roster->swarm.settings.bits, layout.replicas, &placement);
     }
-    if (placement_new(table, s->roster->swarm.settings.bits, layout.replicas, &placement) == 0) {
-        outlook = outlook_of(s, placement);
-    }
-done:
-    placement_free(placement);
     members_free(table);
+    return placement;
+}
+
+struct layout_outlook survey_assess(const struct space_survey *s, struct swarm_layout layout) {
+    struct placement *placement = survey_place(s, layout);
+    if (!placement) {
+        return (struct layout_outlook){0};
+    }
+    const struct layout_outlook outlook = outlook_of(s, placement);
+    placement_free(placement);
     return outlook;
 }

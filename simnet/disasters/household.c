@@ -9,9 +9,12 @@
 
 #define MIB ((uint64_t)1 << 20)
 #define MACHINES_MAX 8
+#define DOMAINS_MAX 4
+#define DOMAINS_STREAM 73
 #define DISK_MIN (16 * MIB)
 #define DISK_RATIO_MAX 100
-#define LEFT_MAX (8 * MIB) /* of a disk that other programs fill, above the node's reserve */
+#define LEFT_MAX (8 * MIB)              /* of a disk that other programs fill, above the node's reserve */
+#define JOIN_BYTES (MIB / 4 + MIB / 32) /* Like any write, the log entries of a join may begin a journal file. */
 #define STEPS_MIN 12
 #define RUN_US (300 * (uint64_t)SIM_SECOND)
 #define BURST_FILES_MAX 30
@@ -27,6 +30,14 @@ void household_shape(struct prng *prng, struct swarm_options *out) {
     out->nodes = (uint32_t)prng_range(prng, 1, MACHINES_MAX);
     out->replicas = replicas[prng_below(prng, COUNT_OF(replicas))];
     out->capacity = DISK_RATIO_MAX * DISK_MIN;
+
+    struct prng domains;
+    prng_init(&domains, out->seed, PRNG_SCENARIO, DOMAINS_STREAM);
+    if (prng_below(&domains, 4) == 0) {
+        out->machines = (uint32_t)prng_range(&domains, 1, DOMAINS_MAX);
+    } else if (prng_below(&domains, 3) == 0) {
+        out->zones = (unsigned)prng_range(&domains, 2, DOMAINS_MAX);
+    }
 }
 
 static bool one_in(struct disaster *d, uint64_t count) {
@@ -40,13 +51,19 @@ static void fill_with_other_files(struct disaster *d, uint32_t host) {
     sim_disk_fill(h, disk_budget_reserve(sim_disk_size_bytes(h)) + left);
 }
 
+/* The nodes of a shared machine are the disks of a server, and so are steady. */
+static bool shares_machine(const struct disaster *d, uint32_t host) {
+    const uint32_t machines = d->stage.swarm.machines;
+    return machines > 0 && (host > machines || host + machines <= d->stage.founders);
+}
+
 static void draw_machine(struct disaster *d, uint32_t host) {
     static const unsigned ratios[] = {1, 1, 1, 2, 4, 16, DISK_RATIO_MAX, DISK_RATIO_MAX};
     struct swarm_node *n = swarm_node(&d->stage.swarm, host);
     const bool is_server = host == 1 && !one_in(d, 4);
     const uint64_t size = DISK_MIN * (is_server ? DISK_RATIO_MAX : ratios[prng_below(&d->prng, COUNT_OF(ratios))]);
     sim_disk_resize(n->host, size);
-    if (host > 1 && one_in(d, 3)) {
+    if (host > 1 && one_in(d, 3) && !shares_machine(d, host)) {
         n->role = one_in(d, 2) ? MEMBER_PART_TIME : MEMBER_WITNESS;
     }
     console_log(d, "host %" PRIu32 " has %" PRIu64 " MiB, and is %s", host, size / MIB, member_role_name(n->role));
@@ -93,7 +110,8 @@ static bool join(struct disaster *d) {
     if (host > d->stage.founders) {
         return store_burst(d);
     }
-    const struct redundancy before = household_redundancy(d);
+    struct redundancy before = household_redundancy(d, JOIN_BYTES);
+    before.voters = 0; /* take_step checks them. */
     if (!console_require(d, (struct user_request){.kind = USER_INVITE, .uses = 1})) {
         return false;
     }
@@ -156,10 +174,15 @@ static bool change_other_files(struct disaster *d) {
 static bool take_step(struct disaster *d) {
     static bool (*const steps[])(struct disaster *) = {
         join, join, join, join, store_burst, store_burst, store_burst, drain, leave_and_return, change_other_files};
-    if (!steps[prng_below(&d->prng, COUNT_OF(steps))](d) || (one_in(d, 6) && !suffer_faults(d))) {
+    bool (*const step)(struct disaster *) = steps[prng_below(&d->prng, COUNT_OF(steps))];
+    const unsigned voters = household_redundancy(d, 0).voters;
+    if (!step(d) || (one_in(d, 6) && !suffer_faults(d))) {
         return false;
     }
-    return console_wait(d, QUIET_SECONDS) && household_await(d, household_possible(d));
+    if (!console_wait(d, QUIET_SECONDS) || !household_await(d, household_possible(d))) {
+        return false;
+    }
+    return step == drain || step == leave_and_return || household_check_voters(d, voters);
 }
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
@@ -172,6 +195,8 @@ static void fault_logged(void *ctx, uint64_t now_us, const char *line) {
 static bool live(struct disaster *d) {
     const struct user_request code = {
         .kind = USER_STORAGE, .name = INVENTORY_CODED "/", .storage.storage_class = STORAGE_CODED};
+    console_log(d, "%u replicas, %" PRIu32 " shared machines, %u zones", d->stage.swarm.replicas,
+                d->stage.swarm.machines, d->stage.swarm.zones);
     draw_machine(d, 1);
     if (!stage_start_node(&d->stage, 1) || !store_burst(d)) {
         return false;

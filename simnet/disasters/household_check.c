@@ -5,15 +5,17 @@
 
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/store/chunk_files/chunks.h"
 #include "node/store/disk_budget.h"
 #include "simnet/disasters/internal.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/swarm/copies.h"
+#include "simnet/swarm/machines.h"
 #include "simnet/world/disk_space.h"
 
 #define OVERHEAD_BYTES ((uint64_t)2 << 20) /* the space for one more chunk, and the metadata */
 #define UNEVEN_FACTOR 2                    /* A few arcs are neither equally large nor evenly divided. */
-#define SECOND_NODE_FACTOR 5 /* The exception of I22: a second disk of a comparable size limits the swarm. */
+#define HOSTS_MAX 16
 #define AWAIT_SECONDS 180
 #define LAYOUTS_MAX 3
 #define ROUNDS_MAX 12
@@ -54,18 +56,37 @@ static uint64_t stored_bytes(const struct disaster *d) {
 /* The steady hosts up to `last`, without the host `except`. */
 struct steady_hosts {
     unsigned count;
-    unsigned copies; /* that they can hold of `factor` times the data */
+    unsigned copies; /* that they can hold of `factor` times the data, spread over their machines */
 };
+
+/* The fewest copies on one machine with which `copies` fit on these numbers of nodes. */
+static unsigned copies_per_machine(const unsigned nodes[HOSTS_MAX], unsigned copies) {
+    unsigned limit = 0;
+    for (unsigned slots = 0; slots < copies; limit++) {
+        for (unsigned machine = 0; machine < HOSTS_MAX; machine++) {
+            slots += nodes[machine] > limit;
+        }
+    }
+    return limit;
+}
 
 static struct steady_hosts steady_hosts(struct disaster *d, uint32_t last, uint32_t except, unsigned factor) {
     const uint64_t bytes = factor * stored_bytes(d);
+    const uint32_t machines = d->stage.swarm.machines > 0 ? d->stage.swarm.machines : HOSTS_MAX;
     struct steady_hosts hosts = {0};
-    uint64_t held = 0;
+    uint64_t space[HOSTS_MAX] = {0}, held = 0;
+    unsigned nodes[HOSTS_MAX] = {0};
+    CHECK(last <= HOSTS_MAX);
     for (uint32_t host = 1; host <= last; host++) {
         if (host != except && has_role(d, host, MEMBER_STEADY)) {
             hosts.count++;
-            held += MIN(space_of(d, host), bytes);
+            nodes[host % machines]++;
+            space[host % machines] += MIN(space_of(d, host), bytes);
         }
+    }
+    const unsigned limit = copies_per_machine(nodes, MIN(hosts.count, replicas_of(d)));
+    for (uint32_t machine = 0; machine < machines; machine++) {
+        held += MIN(space[machine], limit * bytes);
     }
     hosts.copies = (unsigned)(held / MAX(bytes, 1));
     return hosts;
@@ -83,11 +104,7 @@ bool household_check_refusal(struct disaster *d) {
     d->stage.checking = RUN_WRITING;
     console_log(d, "at %" PRIu64 " KiB: %s", stored_bytes(d) >> 10, d->response.message);
     for (uint32_t last = 1; last <= d->stage.swarm.count; last++) {
-        struct steady_hosts hosts = steady_hosts(d, last, 0, UNEVEN_FACTOR);
-        if (hosts.count == 1 && replicas_of(d) > 1) {
-            hosts = steady_hosts(d, last, 0, SECOND_NODE_FACTOR);
-        }
-        if (hold_all_copies(d, hosts)) {
+        if (hold_all_copies(d, steady_hosts(d, last, 0, UNEVEN_FACTOR))) {
             return stage_fail(&d->stage, "a put fails with %s, but the hosts up to %" PRIu32 " have the space for it",
                               err_name(d->response.status), last);
         }
@@ -109,7 +126,7 @@ bool household_check_failed_drain(struct disaster *d, uint32_t host) {
 
 /* ---- redundancy -------------------------------------------------------------------------------------------------- */
 
-static struct redundancy redundancy_of(struct disaster *d, const struct raft_config *config) {
+static struct redundancy redundancy_of(struct disaster *d, const struct raft_config *config, uint64_t margin_bytes) {
     int voters = 0, working = 0, copies = 0;
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
         const uint32_t host = copies_host(&d->stage.swarm, row->node);
@@ -118,21 +135,30 @@ static struct redundancy redundancy_of(struct disaster *d, const struct raft_con
         }
         voters++;
         const struct swarm_node *n = host != 0 ? swarm_node(&d->stage.swarm, host) : NULL;
-        if (n && n->ready && !disk_full(n->ports.disk)) {
+        if (n && n->ready && !disk_full(n->ports.disk) &&
+            disk_space(n->ports.disk).usable_bytes >= CHUNK_STORED_MAX + margin_bytes) {
             working++;
             copies += !has_role(d, host, MEMBER_WITNESS);
         }
     }
-    return (struct redundancy){.spare = MAX(working - voters / 2 - 1, 0), .has_second_copy = copies > 1};
+    const int spare = MAX(working - voters / 2 - 1, 0);
+    return (struct redundancy){.spare = spare,
+                               .has_second_copy = copies > 1,
+                               .survives_machine =
+                                   spare > 0 && (int)machines_most_voters(&d->stage.swarm, config) <= spare,
+                               .voters = (unsigned)voters};
 }
 
-struct redundancy household_redundancy(struct disaster *d) {
+struct redundancy household_redundancy(struct disaster *d, uint64_t margin_bytes) {
     const struct raft_checker *checker = d->stage.swarm.raft_checker;
-    struct redundancy least = {.spare = RAFT_REPLICAS_MAX, .has_second_copy = true};
+    struct redundancy least = {
+        .spare = RAFT_REPLICAS_MAX, .has_second_copy = true, .survives_machine = true, .voters = RAFT_REPLICAS_MAX};
     for (uint32_t group = 0; group < checker->groups; group++) {
-        const struct redundancy own = redundancy_of(d, checker_config(checker, group));
+        const struct redundancy own = redundancy_of(d, checker_config(checker, group), margin_bytes);
         least.spare = MIN(least.spare, own.spare);
         least.has_second_copy &= own.has_second_copy;
+        least.survives_machine &= own.survives_machine;
+        least.voters = MIN(least.voters, own.voters);
     }
     return least;
 }
@@ -149,16 +175,34 @@ struct redundancy household_possible(struct disaster *d) {
 bool household_await(struct disaster *d, struct redundancy wanted) {
     d->stage.checking = RUN_TOLERANCE;
     for (int second = 0; second < AWAIT_SECONDS; second++) {
-        const struct redundancy now = household_redundancy(d);
-        if (now.spare >= wanted.spare && now.has_second_copy >= wanted.has_second_copy) {
+        const struct redundancy now = household_redundancy(d, 0);
+        if (now.spare >= wanted.spare && now.has_second_copy >= wanted.has_second_copy &&
+            now.survives_machine >= wanted.survives_machine && now.voters >= wanted.voters) {
             return true;
         }
         if (!console_wait(d, 1)) {
             return false;
         }
     }
-    return stage_fail(&d->stage, "the swarm %s, although it could",
-                      wanted.spare > 0 ? "does not survive a failure" : "does not keep two copies");
+    return stage_fail(&d->stage, "the swarm could have %u voters, %d to spare%s%s", wanted.voters, wanted.spare,
+                      wanted.has_second_copy ? ", two copies" : "",
+                      wanted.survives_machine ? ", and a machine to spare" : "");
+}
+
+/* Only puts that the oldest hosts have the space for may cost a copy, and the copies of those hosts must remain. */
+bool household_check_voters(struct disaster *d, unsigned before) {
+    unsigned floor = before, steady = 0, ample = 0;
+    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+        if (!swarm_present(&d->stage.swarm, host) || has_role(d, host, MEMBER_WITNESS)) {
+            continue;
+        }
+        steady += has_role(d, host, MEMBER_STEADY);
+        ample += space_of(d, host) + OVERHEAD_BYTES >= stored_bytes(d);
+        if (ample >= MAX(steady, 1)) {
+            floor = MIN(floor, MAX(steady, 1));
+        }
+    }
+    return household_await(d, (struct redundancy){.voters = floor});
 }
 
 /* ---- the advice -------------------------------------------------------------------------------------------------- */
@@ -168,13 +212,15 @@ static bool needs_hardware(enum remedy_kind kind) {
            kind == REMEDY_ENLARGE_NODE || kind == REMEDY_REMOVE_FILES || kind == REMEDY_REMOVE_FILES_UNDER;
 }
 
-/* A part-time node that the data has outgrown keeps its copies, and is truly reported as full. */
+/* A full witness cannot stand in for a server, and is truly reported as long as it has a replica. */
 static bool lacks_hardware(struct disaster *d) {
+    const struct raft_checker *checker = d->stage.swarm.raft_checker;
     for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
-        const bool is_outgrown = has_role(d, host, MEMBER_PART_TIME) && space_of(d, host) < stored_bytes(d) &&
-                                 disk_full(swarm_node(&d->stage.swarm, host)->ports.disk);
-        if (space_of(d, host) == 0 || is_outgrown) {
-            return true;
+        const bool is_full_witness = has_role(d, host, MEMBER_WITNESS) && space_of(d, host) == 0;
+        for (uint32_t group = 0; is_full_witness && group < checker->groups; group++) {
+            if (raft_config_find_node(checker_config(checker, group), swarm_node(&d->stage.swarm, host)->number)) {
+                return true;
+            }
         }
     }
     return steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR).copies < replicas_of(d);

@@ -101,10 +101,14 @@ bool household_play(struct disaster *d);
 struct redundancy { /* of the weakest group; a full disk does not count */
     int spare;      /* voters that may fail */
     bool has_second_copy;
+    bool survives_machine;
+    unsigned voters; /* including the full ones */
 };
-struct redundancy household_redundancy(struct disaster *d);
+/* A disk counts as full if `margin_bytes` more would fill it. */
+struct redundancy household_redundancy(struct disaster *d, uint64_t margin_bytes);
 struct redundancy household_possible(struct disaster *d); /* The steady machines easily have the space for this. */
 bool household_await(struct disaster *d, struct redundancy wanted);
+bool household_check_voters(struct disaster *d, unsigned before); /* after a step in which no member has left */
 bool household_has_other_steady(struct disaster *d, uint32_t host);
 /* These two check that a lack of space explains d->response. */
 bool household_check_refusal(struct disaster *d);

@@ -475,6 +475,9 @@
     X(replica_count, "replica-count", "3, 5, 3, 1 and 3 replicas under load")                                          \
     X(replica_count_kept, "replica-count-kept", "a changed count, a drain, a join and a power cut")                    \
     X(replica_count_lowered, "replica-count-lowered", "I6, fewer replicas while two nodes lack chunks")                \
+    X(limit_zones, "limit-zones", "a full node keeps the arcs that would lose a zone without it")                      \
+    X(limit_founder, "limit-founder", "I22, a full founder keeps its copies beside a larger node")                     \
+    X(limit_second, "limit-second", "I22, a second node of half the size refuses no put")                              \
     X(replica_count_space, "replica-count-space", "more replicas than one disk can hold")                              \
     X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                    \
     X(drain_needs_host, "drain-needs-host",                                                                            \

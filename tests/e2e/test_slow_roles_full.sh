@@ -1,5 +1,5 @@
 #!/bin/sh
-# Changes of role beside disks that are too small are refused, also at a start (I21).
+# Changes of role beside disks that are too small are refused, also at a start, or can be undone (I21).
 . "$(dirname "$0")/lib.sh"
 
 has_role() { # NODE ROLE
@@ -37,3 +37,16 @@ expect 0 "the role steady" shoal 1 set 1 role=steady
 wait_for 120 "the move back" votes_in 1 3
 must_be_same 1 kept "$work/kept"
 ok "removing files makes space for a change of role"
+
+# The check passes, and the data outgrows the other disk afterwards. The option applies only when it changes.
+stop_node 1
+start 1 --role steady
+stop_node 1
+start 1 --role witness
+wait_for 60 "the role from the restart" has_role 1 witness
+wait_for 120 "the second move to node 2" votes_in 1 0
+! put 1 "$work/removed" removed 2>/dev/null || fail "node 2 is not too small"
+expect 0 "the way back from --role, while the other disk is too small" shoal 1 set 1 role=steady
+wait_for 120 "the second move back" votes_in 1 3
+wait_for 120 "the refused put" put 1 "$work/removed" removed
+must_be_same 1 kept "$work/kept"

@@ -1,12 +1,13 @@
-/* Limits the space that a node gives to the replicas of lost nodes, and to those of a higher replica count. */
+/* Limits the space that a node gives to arriving replicas. Only a drain, which has a forecast, may use all of it. */
 #include "node/groups/placement/rebuild_space.h"
 
 #include "crypto/minmax.h"
 #include "node/groups/internal.h"
+#include "node/store/chunk_files/chunks.h"
 
 #define KEPT_PARTS 20 /* Clients keep a twentieth of the space. The forecast of a drain leaves twice as much. */
 #define MARGIN_PARTS 100
-#define MARGIN_MIN_BYTES ((uint64_t)2 << 20) /* more than a chunk */
+#define MARGIN_MIN_BYTES (2 * (uint64_t)CHUNK_STORED_MAX)
 
 /* The capacity is no measure of a node's space, because other programs may use most of its file system. */
 uint64_t rebuild_space_of(uint64_t used_bytes, uint64_t usable_bytes) {
@@ -28,13 +29,21 @@ static bool replaces_lost_voter(const struct groups *g, uint32_t group) {
     return false;
 }
 
-static bool adds_voter_for_new_count(const struct groups *g, uint32_t group) {
+static bool arrives_without_drain(const struct groups *g, uint32_t group) {
     const struct route *route = groups_route(g, group);
-    const uint32_t *placed = NULL;
-    if (route->count == 0 || route->count >= groups_placed(g, group, &placed)) {
+    if (route->count == 0 || route_has_node(route, g->self) || !groups_places(g, group, g->self)) {
         return false;
     }
-    return !route_has_node(route, g->self) && members_replicas(g->members, 0).epoch > 0;
+    for (uint8_t i = 0; i < route->count; i++) {
+        if (groups_member_state(g, route->nodes[i]) == MEMBER_DRAINING) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_bounded(const struct groups *g, uint32_t group) {
+    return replaces_lost_voter(g, group) || arrives_without_drain(g, group);
 }
 
 static bool fits(const struct groups *g, uint64_t size) {
@@ -45,8 +54,9 @@ bool rebuild_space_allows_snapshot(const struct groups *g, uint32_t group, uint6
     return group == GROUPS_ROOT || !replaces_lost_voter(g, group) || fits(g, size);
 }
 
+/* A disk is full as soon as the largest chunk does not fit. */
 bool rebuild_space_allows(const struct groups *g, uint32_t group, uint64_t size) {
-    return !(replaces_lost_voter(g, group) || adds_voter_for_new_count(g, group)) || fits(g, size);
+    return !is_bounded(g, group) || fits(g, size + CHUNK_STORED_MAX);
 }
 
 uint64_t rebuild_space_margin(const struct groups *g) {
@@ -54,5 +64,5 @@ uint64_t rebuild_space_margin(const struct groups *g) {
 }
 
 bool rebuild_space_is_ample(const struct groups *g, uint32_t group) {
-    return rebuild_space_allows(g, group, rebuild_space_margin(g));
+    return !is_bounded(g, group) || fits(g, rebuild_space_margin(g));
 }

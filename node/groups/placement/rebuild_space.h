@@ -9,7 +9,7 @@
 uint64_t rebuild_space_of(uint64_t used_bytes, uint64_t usable_bytes);
 /* Whether the group may receive a snapshot here. Only a replica that is to replace a lost voter is limited. */
 bool rebuild_space_allows_snapshot(const struct groups *g, uint32_t group, uint64_t size);
-/* Whether the arc may store `size` more bytes of chunks here. This also limits the new replicas of a higher count. */
+/* Whether the arc may store `size` more bytes of chunks here. This also limits the moves after a join (I22). */
 bool rebuild_space_allows(const struct groups *g, uint32_t group, uint64_t size);
 /* The same with a margin, so that a rebuild that has paused does not resume for every removed file. */
 bool rebuild_space_is_ample(const struct groups *g, uint32_t group);

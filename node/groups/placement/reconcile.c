@@ -377,6 +377,26 @@ static bool is_unusable(const struct replica *r, const struct raft_status *statu
     return r->move.refused == learner || r->move.dead == learner || lost_state;
 }
 
+static bool is_full(const struct groups *g, uint32_t node) {
+    if (node == g->self) {
+        return groups_disk_state(g) == DISK_FULL;
+    }
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    return ping && ping->disk == DISK_FULL;
+}
+
+/* A full node must neither replace a working voter nor enlarge the quorum (I22). */
+static bool promotion_lacks_space(const struct replica *r, const struct raft_replica *learner,
+                                  const struct raft_replica *leaving) {
+    if (!is_full(r->groups, learner->node)) {
+        return false;
+    }
+    if (!leaving) {
+        return voter_count(raft_config(r->raft)) % 2 == 1;
+    }
+    return groups_member_state(r->groups, leaving->node) == MEMBER_UP && !is_full(r->groups, leaving->node);
+}
+
 /* Takes the learner's next step: drop it, create its replica, wait for its log and its chunks, or promote it. */
 static void advance_learner(struct replica *r, const struct raft_status *status, const struct raft_config *config,
                             const struct raft_replica *learner, const struct goal *goal) {
@@ -409,6 +429,9 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
         return;
     }
     const struct raft_replica *leaving = replaced_voter(r, config, goal, learner->node);
+    if (promotion_lacks_space(r, learner, leaving)) {
+        return;
+    }
     const struct raft_config joint = plan_joint(r, config, learner->id, leaving ? leaving->id : 0);
     (void)swap_voters(r, &joint);
 }
@@ -511,14 +534,6 @@ static const struct raft_replica *moving_learner(const struct replica *r, const 
     return NULL;
 }
 
-static bool is_full(const struct groups *g, uint32_t node) {
-    if (node == g->self) {
-        return groups_disk_state(g) == DISK_FULL;
-    }
-    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
-    return ping && ping->disk == DISK_FULL;
-}
-
 static bool is_limited(const struct groups *g, uint32_t node) {
     const struct member *member = groups_member(g, node);
     return member && member->fit.is_limited;
@@ -543,10 +558,13 @@ static struct raft_config plan_removal(const struct replica *r, const struct raf
  * voter without a drain or a limit leaves for a lower replica count, which is a way out of a full swarm. */
 static bool removal_lacks_space(const struct replica *r, const struct raft_config *joint,
                                 const struct raft_replica *leaving) {
-    const bool drains = groups_member_state(r->groups, leaving->node) == MEMBER_DRAINING;
+    const enum member_state state = groups_member_state(r->groups, leaving->node);
     const bool is_steady = groups_member_role(r->groups, leaving->node) == MEMBER_STEADY;
     uint32_t staying = 0, full = 0;
-    if ((is_steady && !drains && !is_limited(r->groups, leaving->node)) || replica_is_given_up(r, leaving)) {
+    if (is_steady && state == MEMBER_UP && !is_limited(r->groups, leaving->node)) {
+        return false;
+    }
+    if (state != MEMBER_OUT && replica_is_given_up(r, leaving)) { /* A member that is out may return. */
         return false;
     }
     for (const struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {

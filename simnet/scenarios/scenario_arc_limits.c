@@ -1,0 +1,92 @@
+/* Scenarios about the arcs that a full node may give up (node/swarm/SPACE.md). */
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "simnet/scenarios/coded_fixture.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/checker.h"
+#include "simnet/world/disk_space.h"
+
+#define BITS 4
+#define ARCS (1u << BITS)
+#define SMALL_BYTES ((uint64_t)32 << 20)
+#define FILE_BYTES 400000
+#define FILES 75 /* more than a small disk holds */
+#define PAUSE_MS 300
+#define SETTLE_MS 30000
+
+static uint32_t count_votes(struct sim_fixture *d, uint32_t host) {
+    uint32_t count = 0;
+    for (uint32_t group = 1; group <= ARCS; group++) {
+        const struct raft_config *config = checker_config(d->stage.swarm.raft_checker, group);
+        const struct raft_replica *row = raft_config_find_node(config, swarm_node(&d->stage.swarm, host)->number);
+        count += row && (row->flags & RAFT_VOTER);
+    }
+    return count;
+}
+
+static void join_with(struct sim_fixture *d, uint32_t host, uint64_t disk_bytes) {
+    sim_disk_resize(fixture_host(d, host), disk_bytes);
+    fixture_join(d, host, 1);
+    script_require(d->script, fixture_ready(d, host, SETTLE_MS), "the new node starts");
+    fixture_run_for(d, SETTLE_MS);
+}
+
+/* The founder has a small disk. */
+static struct sim_fixture *found(struct script *s, uint32_t nodes) {
+    const struct fixture_options options = {.nodes = nodes, .founders = 1, .bits = BITS, .small_disks = 1};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    d->stage.swarm.low_on_disk = true;
+    return d;
+}
+
+/* Returns the error of the first put that fails. */
+static int fill(struct sim_fixture *d, int files) {
+    int rc = 0;
+    for (int i = 0; i < files && rc == 0; i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "file%d", i);
+        rc = fixture_put(d, 1, name, FILE_BYTES);
+        fixture_run_for(d, PAUSE_MS);
+    }
+    fixture_run_for(d, SETTLE_MS);
+    return rc;
+}
+
+/* The final checks require that all limits are lifted. */
+static void enlarge_and_end(struct sim_fixture *d) {
+    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+        sim_disk_resize(fixture_host(d, host), 8 * SMALL_BYTES);
+    }
+    fixture_run_for(d, 3 * SETTLE_MS);
+    fixture_end(d);
+}
+
+/* Nodes 2 and 4 share a zone, and have the space for more arcs. */
+void scenario_limit_zones(struct script *s) {
+    struct sim_fixture *d = found(s, 4);
+    d->stage.swarm.zones = 2;
+    for (uint32_t host = 2; host <= 4; host++) {
+        join_with(d, host, host == 3 ? SMALL_BYTES : SMALL_BYTES / 8 * 7);
+    }
+    script_require(s, count_votes(d, 1) + count_votes(d, 3) == 2 * ARCS, "every arc is in three zones");
+    script_expect(s, fill(d, FILES) == ERR_NO_SPACE, "the disks do not fill up");
+    script_expect(s, count_votes(d, 1) + count_votes(d, 3) == 2 * ARCS, "an arc has lost a zone");
+    enlarge_and_end(d);
+}
+
+void scenario_limit_founder(struct script *s) {
+    struct sim_fixture *d = found(s, 2);
+    join_with(d, 2, 8 * SMALL_BYTES);
+    script_expect(s, fill(d, FILES) == ERR_NO_SPACE, "the founder does not fill up");
+    script_expect(s, count_votes(d, 1) == ARCS, "an arc has lost its second copy");
+    enlarge_and_end(d);
+}
+
+void scenario_limit_second(struct script *s) {
+    struct sim_fixture *d = found(s, 2);
+    join_with(d, 2, SMALL_BYTES / 2);
+    script_expect(s, fill(d, FILES * 2 / 3) == 0, "a put fails that the founder has the space for");
+    script_expect(s, count_votes(d, 2) >= ARCS / 4, "the second node gives up arcs that fit");
+    enlarge_and_end(d);
+}
