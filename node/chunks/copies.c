@@ -163,14 +163,15 @@ void copies_set_config(struct copies *c, const struct raft_config *config) {
 }
 
 struct copies_route {
-    const struct raft_config *config;
+    const struct copies *copies;
     const struct route *route;
 };
 
-static bool is_on_route(void *ctx, uint64_t replica) {
+/* A replica that has refused the chunk helps no more than one that has left. */
+static bool may_store_on_route(void *ctx, uint64_t replica) {
     const struct copies_route *r = ctx;
-    const struct raft_replica *row = raft_config_find(r->config, replica);
-    if (!row) {
+    const struct raft_replica *row = raft_config_find(&r->copies->config, replica);
+    if (!row || state_of(r->copies, replica) == COPY_REFUSED) {
         return false;
     }
     for (uint32_t i = 0; i < r->route->count; i++) {
@@ -182,8 +183,8 @@ static bool is_on_route(void *ctx, uint64_t replica) {
 }
 
 bool copies_outdated(const struct copies *c, const struct route *route) {
-    struct copies_route r = {&c->config, route};
-    return c->config.count > 0 && route->count > 0 && !raft_config_quorum(&c->config, is_on_route, &r);
+    struct copies_route r = {c, route};
+    return c->config.count > 0 && route->count > 0 && !raft_config_quorum(&c->config, may_store_on_route, &r);
 }
 
 bool copies_before(const struct copies *c) {
