@@ -29,7 +29,7 @@ struct fit_look {
     uint64_t now_ms;
     struct node_space disk;
     uint32_t placed;            /* arcs */
-    uint32_t arriving, leaving; /* votes that it has yet to get, and to give up */
+    uint32_t arriving, leaving; /* votes that it has yet to get, and arcs that it has yet to give up */
     uint64_t fitting;           /* arcs of the mean size that reach the target fill */
     bool is_full;
     bool is_paused; /* an arriving arc waits for space */
@@ -136,7 +136,8 @@ static void report_limit(const struct fit_look *look, uint64_t arcs) {
 
 /* The arcs of this node may be larger than the mean. That is certain only once the last ones have freed their space. */
 static uint64_t arcs_to_keep(const struct fit_look *look) {
-    if ((look->overflows || (look->is_pressed && look->leaving == 0)) && look->fitting < look->placed) {
+    const bool needs_space = look->overflows || look->is_full || (look->is_pressed && look->leaving == 0);
+    if (needs_space && look->fitting < look->placed) {
         return look->fitting;
     }
     const uint64_t swept_ms = look->roster->fit.left_ms + SWEEP_MS + look->disk.used_bytes / SWEEP_BYTES_PER_MS;
@@ -212,6 +213,10 @@ static void count_moves(struct fit_look *look) {
             is_placed |= voters[k] == look->row->node;
         }
         look->arriving += is_placed && !votes;
+        const uint32_t *learners = NULL;
+        for (unsigned k = placement_learners(look->roster->placement, arc, &learners); k-- > 0;) {
+            is_placed |= learners[k] == look->row->node;
+        }
         look->leaving += votes && !is_placed;
     }
 }

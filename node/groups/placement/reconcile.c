@@ -385,7 +385,7 @@ static bool is_full(const struct groups *g, uint32_t node) {
     return ping && ping->disk == DISK_FULL;
 }
 
-/* A full node must neither replace a working voter nor enlarge the quorum (I22). */
+/* A full node must neither replace a voter that could stay nor enlarge the quorum (I22). */
 static bool promotion_lacks_space(const struct replica *r, const struct raft_replica *learner,
                                   const struct raft_replica *leaving) {
     if (!is_full(r->groups, learner->node)) {
@@ -394,7 +394,7 @@ static bool promotion_lacks_space(const struct replica *r, const struct raft_rep
     if (!leaving) {
         return voter_count(raft_config(r->raft)) % 2 == 1;
     }
-    return groups_member_state(r->groups, leaving->node) == MEMBER_UP && !is_full(r->groups, leaving->node);
+    return groups_member_state(r->groups, leaving->node) == MEMBER_UP;
 }
 
 /* Takes the learner's next step: drop it, create its replica, wait for its log and its chunks, or promote it. */
