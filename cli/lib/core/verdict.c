@@ -574,6 +574,10 @@ static bool reason_clocks(const struct swarm_seen *s, struct verdict_reason *out
     return true;
 }
 
+static bool has_unfit_replicas(const struct client_member *member) {
+    return disk_is_unfit(member) && member->replicas > 0;
+}
+
 /* Arcs that lack replicas, failed disks and lost writes are reported by earlier reasons. */
 static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t under = s->status->u.status_reply.arcs_under;
@@ -581,7 +585,8 @@ static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out
     const bool only_part_time =
         absence_explains(s) && count_members(s, is_excused) == count_members(s, is_part_time_away);
     const uint32_t explained = only_part_time ? 0 : count_short(s);
-    if (under <= explained || count_members(s, disk_is_unfit) > 0 || facts_find(s->facts, FACT_LOST_WRITES, 0)) {
+    const bool disks_explain = count_members(s, only_part_time ? has_unfit_replicas : disk_is_unfit) > 0;
+    if (under <= explained || disks_explain || facts_find(s->facts, FACT_LOST_WRITES, 0)) {
         return false;
     }
     under -= explained;
