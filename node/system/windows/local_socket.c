@@ -42,6 +42,22 @@ static bool is_own_process(ULONG id) {
     return has_owner && EqualSid(owner.user.User.Sid, windows_user());
 }
 
+/* The creator of a pipe may have ended, and a process of this user may now have its id. Its owner cannot be forged.
+ * Windows reports an owner to every client that can read; Wine need not. */
+static bool has_foreign_owner(HANDLE pipe) {
+    _Alignas(void *) char descriptor[sizeof(SECURITY_DESCRIPTOR) + SECURITY_MAX_SID_SIZE];
+    PSID owner = NULL;
+    BOOL is_member = FALSE;
+    if (GetKernelObjectSecurity(pipe, OWNER_SECURITY_INFORMATION, descriptor, sizeof(descriptor), &(DWORD){0})) {
+        (void)GetSecurityDescriptorOwner(descriptor, &owner, &(BOOL){FALSE});
+    }
+    if (!owner || EqualSid(owner, windows_user()) || IsWellKnownSid(owner, WinBuiltinAdministratorsSid)) {
+        return false;
+    }
+    (void)CheckTokenMembership(NULL, owner, &is_member); /* Wine's default owner is a group of the user. */
+    return !is_member;
+}
+
 /* The name ends with the file's number, so that a copy of the directory does not lead to the original's node. */
 static bool read_name(const char *path, char out[SYS_LOCAL_NAME_SIZE]) {
     char stored[STORED_SIZE + 1] = "";
@@ -89,7 +105,7 @@ int sys_local_connect(const char *path, int wait_s) {
     if (!pipe) {
         return -1;
     }
-    if (!GetNamedPipeServerProcessId(pipe, &server) || !is_own_process(server)) {
+    if (!GetNamedPipeServerProcessId(pipe, &server) || !is_own_process(server) || has_foreign_owner(pipe)) {
         CloseHandle(pipe);
         return windows_refuse(EACCES);
     }
