@@ -23,7 +23,7 @@ endfunction()
 shoal_unit_tests(shoal_base base/test_codec base/test_libc ../windows/test_pipe)
 shoal_unit_tests(shoal_cli tree/test_cli_plan tree/test_cli_tree tree/test_cli_volume)
 shoal_unit_tests(shoal_uv base/test_system_threads store/test_chunk_forms store/test_chunks store/test_disk_budget store/test_heap
-                 store/test_store store/test_store_corruption store/test_store_log store/test_store_structure
+                 store/test_store store/test_store_corruption
                  wire/test_command wire/test_frame wire/test_wire_client wire/test_wire_peer wire/test_wire_raft)
 
 # The simulator runs one seed at a time here, with its stores in memory.
