@@ -288,7 +288,8 @@ static void filter_set(struct shoal_op *op, void *ctx) {
     if (rc == SHOAL_PENDING) {
         return;
     }
-    subscription->filter_due_ms = rc == 0 ? UINT64_MAX : shoal_now_ms() + FILTER_RETRY_MS;
+    const uint64_t retry_ms = rc == SHOAL_ERR_VERSION ? FILTER_RETRY_MS : RETRY_MIN_MS;
+    subscription->filter_due_ms = rc == 0 ? UINT64_MAX : shoal_now_ms() + retry_ms;
     change_done(op, subscription);
     if (rc == SHOAL_ERR_VERSION && subscription->needs_start) {
         subscription->op =
