@@ -520,6 +520,7 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         m.u.put.protects_sse = false;
     } else if (kind == CLIENT_OPEN) {
         m.u.open.plain_only = false;
+        m.u.open.skips_corrupt = false;
     } else if (kind == CLIENT_FS_REPLY) { /* release 0.4.0 had no wide locks */
         m.u.fs_response.lock.mode = most ? FS_EXCLUSIVE : FS_UNLOCKED;
     } else if (client_response_kind(kind) == CLIENT_FS_REPLY) {
@@ -551,6 +552,8 @@ static inline void sample_newest_fields(struct samples *s, enum client_kind kind
     }
     if (kind == CLIENT_PUT) {
         m.u.put.protects_sse = false; /* release 0.4.0 has frozen this sample */
+    } else if (kind == CLIENT_OPEN) {
+        m.u.open.skips_corrupt = false; /* likewise 0.6.0 */
     }
     client_encode(&m, &s->buf);
     sample_done(s, "client", "client", name, FRAME_PREFIX);
