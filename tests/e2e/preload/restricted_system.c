@@ -58,6 +58,18 @@ int syncfs(int fd) {
     return restricts("syncfs") ? refuse(EIO) : (int)syscall(SYS_syncfs, fd);
 }
 
+/* The plain form of node/system calls these two instead. */
+static _Thread_local bool sync_has_failed;
+
+void sync(void) {
+    sync_has_failed = restricts("syncfs");
+    (void)syscall(SYS_sync);
+}
+
+int fsync(int fd) {
+    return sync_has_failed ? refuse(EIO) : (int)syscall(SYS_fsync, fd);
+}
+
 int futimens(int fd, const struct timespec times[2]) {
     const struct timespec cut[2] = {times[0], {.tv_sec = times[1].tv_sec / 2 * 2}};
     return (int)syscall(SYS_utimensat, fd, NULL, restricts("seconds") ? cut : times, 0);
