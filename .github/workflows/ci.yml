@@ -46,3 +46,60 @@ jobs:
           path: |
             build/logs
             build/fuzz/findings
+
+  # The jobs for Windows and macOS have never run. Their first run is also the program's first on those systems.
+  wine:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: sh tests/run.sh windows
+      - uses: actions/upload-artifact@v4
+        with:
+          name: windows
+          path: |
+            build/windows/*.exe
+            build/windows/*.dll
+            build/windows/*.zip
+          if-no-files-found: error
+
+  windows:
+    needs: wine
+    runs-on: windows-2022
+    timeout-minutes: 30
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: windows
+          path: build/windows
+      - run: sh tests/portable.sh "$PWD/build/windows/shoal.exe"
+      - name: Unit tests
+        run: |
+          mkdir -p "${GITHUB_WORKSPACE%%:*}:/tmp"
+          for test in build/windows/test_*.exe; do "$test"; done
+
+  macos:
+    runs-on: macos-14
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: sh cli/packaging/macos/install.sh
+      - run: sh tests/portable.sh "$(command -v shoal)"
