@@ -19,6 +19,7 @@
 #define TAG_SIZE 4            /* bytes of a digest */
 #define PORTABLE_NAME_MAX 143 /* eCryptfs */
 #define PORTABLE_STEM_MAX (PORTABLE_NAME_MAX - 1 - 2 * TAG_SIZE)
+#define SHORT_STEM_MAX 8
 #define NARROW_FIRST_SECOND 315619200 /* 2 January 1980, because FAT counts in local time */
 #define NARROW_LAST_SECOND INT32_MAX
 
@@ -79,6 +80,28 @@ static bool is_device_name(const char *name) {
     return false;
 }
 
+static size_t count_characters(const char *text, size_t size) {
+    size_t count = 0;
+    for (size_t i = 0; i < size; i++) {
+        count += (text[i] & 0xc0) != 0x80;
+    }
+    return count;
+}
+
+/* Windows gives files a second name such as GIT~1 or QUARTE~1.DOC, which no listing shows. */
+static bool is_short_name(const char *name) {
+    const size_t stem = strcspn(name, ".");
+    const char *tilde = memrchr(name, '~', stem), *extension = name + stem;
+    if (!tilde || count_characters(name, stem) > SHORT_STEM_MAX) {
+        return false;
+    }
+    if (count_characters(extension, strlen(extension)) > strlen(".DOC")) {
+        return false;
+    }
+    const size_t digits = strspn(tilde + 1, "0123456789");
+    return digits > 0 && tilde + 1 + digits == extension;
+}
+
 bool volume_allows_name(const struct volume *v, const char *name) {
     const size_t size = strlen(name);
     if (v->name_max > 0 && size > v->name_max) {
@@ -87,7 +110,7 @@ bool volume_allows_name(const struct volume *v, const char *name) {
     if ((v->limits & VOLUME_NO_FINAL_DOT) && size > 0 && strchr(". ", name[size - 1])) {
         return false;
     }
-    if ((v->limits & VOLUME_NO_DEVICE_NAMES) && is_device_name(name)) {
+    if ((v->limits & VOLUME_NO_DEVICE_NAMES) && (is_device_name(name) || is_short_name(name))) {
         return false;
     }
     return allowed_size(v, name) == size;

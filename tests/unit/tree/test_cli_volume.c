@@ -153,3 +153,18 @@ TEST(after_any_change_names_are_distinct_and_stable) {
         }
     }
 }
+
+TEST(a_short_name_of_windows_gets_a_substitute) {
+    static const char *const aliases[] = {"GIT~1", "quarte~1.doc", "QU3F2~10.C", "\u00c4\u00d6\u00dcABC~1"};
+    static const char *const others[] = {"a~", "a.c~1", "a~1b", "quarter~1", "a~1.docx", "~12345678"};
+    char substitute[NAME_MAX + 1];
+    for (size_t i = 0; i < COUNT_OF(aliases); i++) {
+        assert_false(volume_allows_name(&windows, aliases[i]));
+        assert_true(volume_allows_name(&(const struct volume){0}, aliases[i]));
+        volume_substitute(aliases[i], 0, substitute);
+        assert_true(volume_allows_name(&windows, substitute));
+    }
+    for (size_t i = 0; i < COUNT_OF(others); i++) {
+        assert_true(volume_allows_name(&windows, others[i]));
+    }
+}
