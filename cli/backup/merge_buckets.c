@@ -202,6 +202,24 @@ static int update_bucket(struct histories *h, struct bucket_description *saved, 
     return bucket_copy_update(copy);
 }
 
+static bool grants_more(const struct bucket_description *to, const struct bucket_description *saved) {
+    json_t *policy = parse_policy(to->rules), *saved_policy = parse_policy(saved->rules);
+    json_t *statements = list_of(policy, "Statement"), *known = list_of(saved_policy, "Statement");
+    bool grants = to->owner[0] != '\0' && strcmp(to->owner, saved->owner) != 0;
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        grants |= !denies(json_array_get(statements, i)) && !contains(known, json_array_get(statements, i));
+    }
+    for (size_t i = 0; i < COUNT_OF(granting_rules); i++) {
+        const json_t *rule = json_object_get(to->rules, granting_rules[i]);
+        grants |= rule && !json_equal(rule, json_object_get(saved->rules, granting_rules[i]));
+    }
+    json_decref(known);
+    json_decref(statements);
+    json_decref(saved_policy);
+    json_decref(policy);
+    return grants;
+}
+
 /* A grant may have been revoked after the source's time. */
 static int drop_grants(struct histories *h, struct bucket_description *saved) {
     json_t *rules = json_copy(saved->rules);
@@ -213,6 +231,13 @@ static int drop_grants(struct histories *h, struct bucket_description *saved) {
     }
     (void)json_object_del(rules, POLICY);
     const int rc = merge_policy(h, saved, rules);
+    struct bucket_description narrowed = *saved;
+    narrowed.rules = rules;
+    if (grants_more(saved, &narrowed)) {
+        histories_note(h, NOTE_LEFT_OUT, "bucket", saved->name,
+                       "its grants, which return with the bucket only under --accept-grants; --save-to keeps them");
+        h->is_incomplete = true;
+    }
     json_decref(saved->rules);
     saved->rules = rules;
     return rc;
@@ -258,24 +283,6 @@ static bool has_other_kind(const struct bucket_description *saved, const struct 
         return false;
     }
     return saved->is_fs != to->is_fs || memcmp(&saved->key_id, &to->key_id, sizeof(to->key_id)) != 0;
-}
-
-static bool grants_more(const struct bucket_description *to, const struct bucket_description *saved) {
-    json_t *policy = parse_policy(to->rules), *saved_policy = parse_policy(saved->rules);
-    json_t *statements = list_of(policy, "Statement"), *known = list_of(saved_policy, "Statement");
-    bool grants = to->owner[0] != '\0' && strcmp(to->owner, saved->owner) != 0;
-    for (size_t i = 0; i < json_array_size(statements); i++) {
-        grants |= !denies(json_array_get(statements, i)) && !contains(known, json_array_get(statements, i));
-    }
-    for (size_t i = 0; i < COUNT_OF(granting_rules); i++) {
-        const json_t *rule = json_object_get(to->rules, granting_rules[i]);
-        grants |= rule && !json_equal(rule, json_object_get(saved->rules, granting_rules[i]));
-    }
-    json_decref(known);
-    json_decref(statements);
-    json_decref(saved_policy);
-    json_decref(policy);
-    return grants;
 }
 
 /* The names in the default bucket need not begin with it. */

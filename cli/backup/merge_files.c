@@ -185,12 +185,12 @@ static int add_current(const struct merged_name *m, const json_t *version) {
     struct histories *h = m->merger->h;
     struct saved_version saved;
     CHECK(catalog_get_version(version, &saved));
-    const bool is_known = has_content(m->listed, &saved);
+    const bool is_known = !h->is_reclaim && has_content(m->listed, &saved); /* A reclaim knows that it was lost. */
     if (!m->listed->exists && is_known) {
         note_file(h, NOTE_LEFT_OUT, m->saved.name, "the swarm has removed it; to undo that, restore it by name");
         return CLI_DONE;
     }
-    if (is_same(&m->listed->versions[0], &saved)) {
+    if (m->listed->exists && is_same(&m->listed->versions[0], &saved)) {
         return CLI_DONE;
     }
     if (is_known && m->listed->is_versioned) { /* Other old versions expire. */

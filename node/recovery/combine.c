@@ -616,6 +616,7 @@ int combine_new(const struct combine_params *params, struct combiner **ret_combi
         return ERR_NOMEM;
     }
     m->params = *params;
+    m->left_behind.with_old_versions = params->names_only;
     m->report.first_node = NO_SOURCE;
     buf_init(&m->piece, (size_t)2 * MACHINE_PIECE_MAX);
     int rc = read_next_source(m);

@@ -73,7 +73,7 @@ static int insert_file(struct rival_files *files, const struct salvage_version *
 
 static int add_file(void *ctx, const struct salvage_version *file) {
     struct rival_files *files = ctx;
-    if (!file->is_current) {
+    if (!file->is_current && (file->is_key || !files->with_old_versions)) {
         return 0;
     }
     struct rival_file *found = find_file(files, &file->id);

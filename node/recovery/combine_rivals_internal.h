@@ -12,6 +12,7 @@ struct rival_files {
     struct rival_file *by_version;
     uint32_t source;  /* the rival that is being added */
     uint64_t sources; /* a bit for each rival so far */
+    bool with_old_versions;
 };
 
 /* Whether `other` may have committed changes that `chosen` never had. */

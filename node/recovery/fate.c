@@ -7,9 +7,13 @@ static uint64_t shared_ms(const struct fate_evidence *evidence, const struct fat
     return MAX(evidence->shared_ms, item->shared_ms);
 }
 
+static bool covers(const struct fate_loss *loss, const struct fate_item *item) {
+    return item->position >= loss->first && item->position <= loss->last;
+}
+
 static enum fate fate_in_loss(const struct fate_evidence *evidence, const struct fate_loss *loss,
                               const struct fate_item *item) {
-    if (item->position < loss->first || item->position > loss->last) {
+    if (!covers(loss, item)) {
         return FATE_REMOVED;
     }
     const uint64_t kept_ms = loss->is_fork ? shared_ms(evidence, item) : loss->kept_ms;
@@ -20,7 +24,7 @@ static enum fate fate_in_loss(const struct fate_evidence *evidence, const struct
     if (evidence->superseded_ms != 0 && evidence->superseded_ms < loss->time_ms) {
         return FATE_UNCLEAR;
     }
-    if (!loss->is_whole) {
+    if (!loss->is_whole || loss->is_fork) {
         return item->is_named ? FATE_LOST : FATE_UNCLEAR;
     }
     /* One millisecond can hold both the last change that survived and the first that did not. */
@@ -43,6 +47,8 @@ enum fate fate_of(const struct fate_evidence *evidence, const struct fate_item *
         /* Only a restore or a rescue gives a swarm the data of another, and each raises the era. */
         return evidence->swarm_era == 0 && evidence->superseded_ms == 0 ? FATE_LOST : FATE_UNCLEAR;
     }
+    /* A node that was given up can store files after that loss. */
+    const bool may_have_run_on = evidence->source_era < evidence->swarm_era && item->stored_ms >= item->shared_ms;
     enum fate fate = FATE_REMOVED;
     bool has_later_loss = false;
     for (size_t i = 0; i < evidence->loss_count; i++) {
@@ -50,6 +56,8 @@ enum fate fate_of(const struct fate_evidence *evidence, const struct fate_item *
             const enum fate in_loss = fate_in_loss(evidence, &evidence->losses[i], item);
             fate = MAX(fate, in_loss);
             has_later_loss = true;
+        } else if (covers(&evidence->losses[i], item) && may_have_run_on) {
+            fate = MAX(fate, FATE_UNCLEAR);
         }
     }
     return has_later_loss ? fate : fate_without_loss(evidence, item);

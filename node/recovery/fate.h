@@ -16,7 +16,7 @@ struct fate_loss {
     uint64_t time_ms;
     bool is_whole;    /* it took all changes after kept_ms; otherwise single rows of any age */
     uint64_t kept_ms; /* 0: nothing is known to have survived */
-    bool is_fork;     /* all arcs left the other history together, so shared_ms takes the place of kept_ms */
+    bool is_fork;     /* all arcs left the other history together, at an unknown time after shared_ms */
     bool may_diverge; /* the surviving copy may have had another history even before kept_ms */
 };
 

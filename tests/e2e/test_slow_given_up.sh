@@ -88,13 +88,15 @@ two_of_three() {
     is_read_only 3
     await_reason 1 yielded 'merge the files of node 3'
     stop_node 3
-    expect 0 'its files are reclaimed' shoal 1 reclaim --yes --undecided "$work/3"
+    cp -a --sparse=always "$work/3" "$work/ended"
+    expect 5 'its files are reclaimed, but it is still a member' shoal 1 reclaim --yes --undecided "$work/3"
     has 1 survivor
     start 3
     merge 3 1
     join_again 3 1
     expect 0 'its old identity is removed' shoal 1 remove 3
     await_healthy 1 3
+    expect 0 'its directory can then be erased' shoal 1 reclaim --yes --undecided "$work/ended"
     has 3 survivor
     has 3 majority
 }

@@ -12,6 +12,8 @@ for bucket in $buckets; do
     must put_text 1 "$bucket/purged" secret
     must put_text 1 "$bucket/edited" first
 done
+must put_text 1 plain/again text
+must shoal 1 rm plain/again
 must shoal 1 kv put config deleted value
 must shoal 1 kv put config edited first
 store_folder 1 early "$count"
@@ -31,6 +33,7 @@ must put_text 1 tree/draft draft
 must shoal 1 snapshot create tree monday
 must shoal 1 rm --now tree/draft
 must shoal 1 kv put config edited second
+must put_text 1 plain/again text
 must shoal 1 kv put config added value
 must put_text 1 plain/last 'only in the journal'
 kill_nodes 1 2
@@ -55,6 +58,7 @@ expect 7 "some data cannot be merged" read_only "$work/1" "$SHOAL" reclaim -d "$
 reports 'sealed/edited: .*only in the source' 'with --save-to'
 check_folder 3 early
 check_folder 3 late
+has_text 3 "$(shoal 3 ls plain/ | grep again)" text
 has_text 3 plain/last 'only in the journal'
 cat "$work"/in/plain/late/[234] >"$work/composed"
 must_be_same 3 plain/composed "$work/composed"
@@ -62,7 +66,7 @@ must_be_same 3 plain/composed "$work/composed"
 [ "$(shoal 3 kv ls --json config | jq -r '.[].value' | xargs)" = 'value first' ] || fail "config has: $(shoal 3 kv ls config)"
 [ "$(shoal 3 kv get "$(shoal 3 space ls | grep -o 'config.conflict-[0-9a-f]*')" edited)" = second ] || fail "a value is lost"
 for bucket in plain coded tree; do
-    conflict=$(shoal 3 ls "$bucket/" | grep conflict)
+    conflict=$(shoal 3 ls "$bucket/" | grep edited.conflict)
     has_text 3 "$conflict" second
     must shoal 3 rm --now "$conflict"
 done
@@ -83,6 +87,10 @@ reports '^unreadable file coded/early/1$'
 expect 7 "the chunks of a second disk have it" shoal 4 reclaim --yes "$work/1" "$work/2/chunks"
 check_folder 4 early
 stop_node 4
+
+expect 7 "chunks without a name" shoal 3 reclaim "$work/2/chunks"
+must shoal 3 lost --accept
+expect 0 "the same after the acceptance" shoal 3 reclaim "$work/2/chunks"
 
 refused 2 outside "a backup within the source" shoal 3 reclaim --save-to "$work/1/rest" "$work/1"
 expect 0 "the rest goes into a backup" shoal 3 reclaim --save-to "$work/rest" "$work/1" "$work/2"

@@ -59,7 +59,8 @@ stop_node 2
 
 # --- a directory that is now open to all ---
 
-mkdir -p "$work/home/private"
+mkdir -p "$work/home/private/letters"
+echo secret >"$work/home/private/letters/first"
 echo secret >"$work/home/private/diary"
 chmod 644 "$work/home/private/diary"
 chmod 700 "$work/home/private"
@@ -74,6 +75,7 @@ stop_node 3
 expect 0 "directories of two swarms" shoal 9 reclaim --yes "$work/3" "$work/1"
 must shoal 9 get -r home/ "$work/copy"
 [ "$(stat -c %a "$work/copy/private/diary")" = 600 ] || fail "others can read the private file"
+[ "$(stat -c %a "$work/copy/private/letters")" = 700 ] || fail "others can list the private directory"
 check_folder 9 files
 
 # --- links, holes, odd names, and a file with lists of chunks ---

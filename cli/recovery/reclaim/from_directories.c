@@ -1,6 +1,7 @@
 /* Reclaims the names and keys of data directories. As in `shoal rescue --from`, each arc comes from its newest copy,
  * with the whole journal applied, in a scratch store. A directory that has further versions, or belongs to another
  * swarm, is then read by itself. The chunks always come from all of them. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -169,13 +170,18 @@ static int take_sources(struct reclaim_run *r, uint32_t first, uint32_t count, u
     return rescue_empty_directory(c.path) == 0 ? rc : CLI_FAILED;
 }
 
-/* Nothing shows whether a stray chunk's file was removed. It was, if the swarm is theirs and has never lost a name. */
+/* A member's stray chunks are garbage if the swarm has never lost a name, or if the operator has given those up. */
 static int count_strays(struct reclaim_run *r) {
     const struct fate_evidence *evidence = &r->past.evidence;
     struct stray_chunks strays;
     TRY(old_disks_count_strays(&r->disks, &strays));
     const bool is_unbroken = evidence->is_replicated && evidence->swarm_era == 0 && evidence->loss_count == 0;
-    r->strays = is_unbroken && strays.used > 0 ? 0 : strays.unused;
+    const bool is_accepted = evidence->loss_count > 0 && !r->past.has_open_loss;
+    r->strays = is_unbroken || is_accepted ? strays.count - strays.of_members : strays.count;
+    if (is_accepted && strays.of_members > 0) {
+        cli_error("warning: %" PRIu64 " chunks belong to removed files, or to those whose loss you have accepted",
+                  strays.of_members);
+    }
     return CLI_DONE;
 }
 

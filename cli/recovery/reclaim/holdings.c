@@ -84,6 +84,7 @@ static void add_inode(void *ctx, const char *name, const struct shoal_fs_stat *s
     add_fact(t->holdings, HOLDS_INODE, t->access.bucket, &stat->inode, sizeof(stat->inode), 1 + stat->content);
     if (S_ISDIR(stat->mode)) {
         add_fact(t->holdings, HOLDS_DIRECTORY, name, "", 0, (uint64_t)stat->gid << 32 | stat->mode);
+        add_fact(t->holdings, HOLDS_OWNER, name, &stat->uid, sizeof(stat->uid), 1);
         return;
     }
     add_fact(t->holdings, HOLDS_INODE_STATE, t->access.bucket, &state, sizeof(state),

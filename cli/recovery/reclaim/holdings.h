@@ -16,6 +16,7 @@ enum holding {
     HOLDS_INODE_STATE, /* bucket, struct inode_state -> 1 + its time of change, in ms */
     HOLDS_PATH,        /* path, size -> inodes */
     HOLDS_DIRECTORY,   /* path -> its group (32 bits), and its mode (32) */
+    HOLDS_OWNER,       /* path of a directory, user id */
     HOLDS_KEY,         /* space, holdings_key_digest() */
     HOLDS_SPACE        /* space -> its incarnation */
 };

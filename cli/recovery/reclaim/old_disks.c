@@ -251,7 +251,7 @@ int old_disks_repair(struct old_disk_set *d, const char **gap, uint64_t *ret_mis
 
 struct stray_page {
     struct digest_map *marks;
-    bool has_references;
+    bool has_references, is_of_member;
     struct digest cursor;
     struct digest chunks[PAGE_CHUNKS];
     uint32_t count;
@@ -288,10 +288,9 @@ static int count_page(struct shoal *shoal, const struct stray_page *page, struct
     }
     for (uint32_t i = 0; i < page->count; i++) {
         const int status = shoal_wait(ops[i]);
-        if (status == 0) {
-            out->used++;
-        } else if (status == SHOAL_ERR_NOT_FOUND) {
-            out->unused++;
+        if (status == SHOAL_ERR_NOT_FOUND) {
+            out->count++;
+            out->of_members += page->is_of_member && digest_map_get(page->marks, &page->chunks[i]) == CHUNK_COUNTED;
         } else if (rc == CLI_DONE) {
             rc = cli_report(ops[i], status);
         }
@@ -300,10 +299,24 @@ static int count_page(struct shoal *shoal, const struct stray_page *page, struct
     return rc;
 }
 
+static bool is_member(struct shoal *shoal, const struct part_row *owner) {
+    const struct shoal_swarm *swarm;
+    struct shoal_op *op = shoal_status_get(shoal, false);
+    const size_t count = shoal_status_result(op, &swarm) == 0 ? swarm->node_count : 0;
+    bool is_found = false;
+    for (size_t i = 0; owner->found && i < count; i++) {
+        is_found |= memcmp(swarm->nodes[i]->id, owner->id, sizeof(owner->id)) == 0;
+    }
+    shoal_op_free(op);
+    return is_found;
+}
+
 int old_disks_count_strays(struct old_disk_set *d, struct stray_chunks *out) {
     *out = (struct stray_chunks){0};
     for (uint32_t i = 0; i < d->count; i++) {
-        struct stray_page page = {.marks = &d->marks, .has_references = d->has_references[i]};
+        struct stray_page page = {.marks = &d->marks,
+                                  .has_references = d->has_references[i],
+                                  .is_of_member = is_member(d->shoal, &d->sources[i].owners[DISK_CHUNKS])};
         int rc = 0;
         while (rc == 0) {
             page.count = 0;

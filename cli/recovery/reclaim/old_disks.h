@@ -43,9 +43,10 @@ int old_disks_find_chunk(struct old_disk_set *d, const struct digest *digest, ui
 /* Gives the swarm its lost chunks, and prints their number. Sets *gap if further chunks may be lost. */
 int old_disks_repair(struct old_disk_set *d, const char **gap, uint64_t *ret_missing);
 
+/* No file of the disks or of the swarm accounts for these chunks. */
 struct stray_chunks {
-    uint64_t unused; /* no file of the disks or of the swarm accounts for them */
-    uint64_t used;   /* only a file of the swarm does */
+    uint64_t count;
+    uint64_t of_members; /* those without a reference on the disk of a past or present member */
 };
 int old_disks_count_strays(struct old_disk_set *d, struct stray_chunks *out);
 

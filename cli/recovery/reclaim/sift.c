@@ -76,14 +76,25 @@ static uint64_t *shared_time(struct sift *s, uint64_t position) {
 
 static enum item_class class_of_missing(struct sift *s, const struct digest *id, struct fate_item item) {
     item.shared_ms = *shared_time(s, item.position);
-    enum fate fate = FATE_REMOVED;
-    if (!swarm_past_has_receipt(s->past, id)) {
-        fate = fate_of(&s->evidence, &item);
-    }
+    const enum fate by_losses = fate_of(&s->evidence, &item), limit = swarm_past_limit(s->past, id);
+    const enum fate fate = MIN(by_losses, limit);
     if (fate >= s->least) {
         return ITEM_SELECTED;
     }
     return fate == FATE_REMOVED ? ITEM_REMOVED : ITEM_UNDECIDED;
+}
+
+static void add_receipt(struct sift *s, const struct digest *id) {
+    buf_append(&s->receipts, id->bytes, RECEIPT_SIZE);
+    CHECK(!s->receipts.error);
+}
+
+/* A mirror or a restore may have brought the file back. */
+static enum item_class note_copy(struct sift *s, const struct digest *id) {
+    if (!s->is_verifying && swarm_past_limit(s->past, id) == FATE_LOST) {
+        add_receipt(s, id);
+    }
+    return ITEM_COPIED;
 }
 
 static void count_item(struct sift *s, const struct digest *id, enum item_class class, const char *kind,
@@ -94,7 +105,7 @@ static void count_item(struct sift *s, const struct digest *id, enum item_class 
                                                     [ITEM_ASIDE] = "unmergeable"};
     char plain[SHOAL_NAME_MAX + 1];
     if (s->is_verifying && class == ITEM_COPIED) {
-        buf_append(&s->receipts, id->bytes, RECEIPT_SIZE);
+        add_receipt(s, id);
         s->counts[ITEM_SELECTED]--;
     }
     if (s->is_verifying) {
@@ -136,11 +147,11 @@ static enum item_class class_of_version(struct sift *s, const char *name, json_t
     if (json_object_get(version, "composed") && old_content_resolve(s->state, version)) {
         CHECK(catalog_get_version(version, &saved));
     }
-    /* An old version may expire soon, so it does not stand for a lost file, unless the merge has accepted it. */
-    const enum holding kind = is_current && class == ITEM_SELECTED && !s->is_verifying ? HOLDS_CURRENT : HOLDS_CONTENT;
+    /* An old version may expire soon, so it does not stand for a lost file. */
+    const enum holding kind = is_current && class != ITEM_REMOVED ? HOLDS_CURRENT : HOLDS_CONTENT;
     if (holdings_get(s->holdings, kind, name, &saved.digest, DIGEST_SIZE) ||
         holdings_get(s->holdings, kind, name, &saved.swarm_digest, DIGEST_SIZE)) {
-        return ITEM_COPIED;
+        return note_copy(s, ret_id);
     }
     if (class == ITEM_SELECTED && !old_content_resolve(s->state, version)) {
         return ITEM_UNREADABLE;
@@ -251,7 +262,7 @@ static enum item_class class_of_inode(struct sift *s, struct sifted_inode *i, co
         return ITEM_SHARED;
     }
     if (is_copied_inode(s, i)) {
-        return ITEM_COPIED;
+        return note_copy(s, id);
     }
     const struct fate_item item = {.position = tree_position(i->bucket),
                                    .stored_ms = i->saved.modified_ms,
@@ -270,34 +281,48 @@ static enum item_class class_of_inode(struct sift *s, struct sifted_inode *i, co
 /* Whether the swarm's directory admits users whom the source's did not. */
 static bool is_wider(const struct sift *s, const struct sifted_inode *directory) {
     const uint64_t present = holdings_get(s->holdings, HOLDS_DIRECTORY, directory->path, "", 0);
-    if (directory->stat.mode & S_IXOTH) {
+    if (present == 0 || (directory->stat.mode & S_IXOTH)) {
         return false;
+    }
+    if (!holdings_get(s->holdings, HOLDS_OWNER, directory->path, &directory->stat.uid, sizeof(directory->stat.uid))) {
+        return true;
     }
     const bool had_group = (directory->stat.mode & S_IXGRP) && directory->stat.gid == present >> 32;
     return (present & S_IXOTH) || ((present & S_IXGRP) && !had_group);
 }
 
-/* Returns whether one of them no longer protects the inode. */
-static bool select_parents(struct sift *s, const char *name) {
-    char *path = strndup(name, strlen(name) - 1);
-    bool is_exposed = false;
-    CHECK(path);
-    for (char *slash; (slash = strrchr(path, '/')); *slash = '\0') {
-        struct sifted_inode parent;
-        slash[1] = '\0';
-        char *key = catalog_key("file", path, NULL);
-        json_t *file = catalog_get_value(&s->state->catalog, key);
-        if (!catalog_file_is_fs(file)) {
-            json_decref(file);
-            free(key);
-            continue;
-        }
-        read_inode(path, file, &parent);
-        is_exposed |= is_wider(s, &parent);
-        (void)old_content_resolve(s->state, parent.version);
-        catalog_set(&s->selected, key, record_text(file));
+static void close_to_others(struct sifted_inode *i) {
+    record_set(i->version, "mode", record_number(i->stat.mode & ~(uint32_t)(S_IRWXG | S_IRWXO)));
+}
+
+/* Sets *is_exposed once a directory no longer protects its content. */
+static void select_parent(struct sift *s, const char *path, bool *is_exposed) {
+    struct sifted_inode parent;
+    char *key = catalog_key("file", path, NULL);
+    json_t *file = catalog_get_value(&s->state->catalog, key);
+    if (!catalog_file_is_fs(file)) {
+        json_decref(file);
+        free(key);
+        return;
     }
-    free(path);
+    read_inode(path, file, &parent);
+    if (*is_exposed) {
+        close_to_others(&parent);
+    }
+    *is_exposed |= is_wider(s, &parent);
+    (void)old_content_resolve(s->state, parent.version);
+    catalog_set(&s->selected, key, record_text(file));
+}
+
+/* Returns whether the inode is exposed. */
+static bool select_parents(struct sift *s, const char *name) {
+    bool is_exposed = false;
+    for (const char *slash = strchr(name, '/'); slash && slash[1] != '\0'; slash = strchr(slash + 1, '/')) {
+        char *path = strndup(name, (size_t)(slash + 1 - name));
+        CHECK(path);
+        select_parent(s, path, &is_exposed);
+        free(path);
+    }
     return is_exposed;
 }
 
@@ -311,8 +336,8 @@ static void sift_inode(struct sift *s, const struct catalog_item *file) {
     if (class != ITEM_SELECTED) {
         return;
     }
-    if (select_parents(s, i.path) && S_ISREG(i.stat.mode)) {
-        record_set(i.version, "mode", record_number(i.stat.mode & ~(uint32_t)(S_IRWXG | S_IRWXO)));
+    if (select_parents(s, i.path) && !S_ISLNK(i.stat.mode)) {
+        close_to_others(&i);
     }
     select_item(s, file);
     select_by_name(s, "bucket", i.bucket);
@@ -540,8 +565,6 @@ int sift_verify(struct sift *s) {
     TRY(holdings_read(s->holdings, &s->state->catalog));
     s->is_verifying = true;
     sift_items(s);
-    CHECK(!s->receipts.error);
-    swarm_past_add_receipts(s->past, s->holdings->shoal, &s->receipts);
     return CLI_DONE;
 }
 

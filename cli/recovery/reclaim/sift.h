@@ -42,7 +42,7 @@ struct sift {
 
 /* Fills `selected` and `counts`, and prints the items that it leaves. sift_release must follow. */
 int sift_select(struct sift *s);
-/* After a merge: counts the selected items that the swarm still lacks, and stores receipts for the others. */
+/* After a merge: counts the selected items that the swarm still lacks, and adds the others to `receipts`. */
 int sift_verify(struct sift *s);
 void sift_release(struct sift *s);
 /* After sift_select: the fate of a change at this position, whose time is unknown. */

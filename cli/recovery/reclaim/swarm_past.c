@@ -1,5 +1,5 @@
 /* Reads the swarm's losses and receipts; see swarm_past.h. A further loss may take a reclaimed item again, so the key
- * of a receipt begins with the era and the time of the last loss, and it is void once either changes. */
+ * of a receipt begins with the era and the time of the last loss, and proves no removal once either changes. */
 #include "cli/recovery/reclaim/swarm_past.h"
 
 #include <inttypes.h>
@@ -14,6 +14,8 @@
 #include "crypto/minmax.h"
 
 #define RECEIPT_SPACE LOAD_SPACE "-reclaimed"
+
+enum { RECEIPT_OUTDATED = 1, RECEIPT_VALID = 2 };
 
 _Static_assert(SHOAL_VALUE_MAX % RECEIPT_SIZE == 0, "a value holds whole receipts");
 
@@ -30,21 +32,26 @@ static int read_receipts(struct shoal *shoal, struct swarm_past *past) {
     const struct shoal_key *row;
     struct digest receipt;
     int status;
-    (void)receipt_prefix(past, past->evidence.swarm_era, prefix);
-    struct shoal_op *op = shoal_kv_list(shoal, RECEIPT_SPACE, prefix, NULL);
+    const size_t prefix_size = receipt_prefix(past, past->evidence.swarm_era, prefix);
+    struct shoal_op *op = shoal_kv_list(shoal, RECEIPT_SPACE, "", NULL);
     while ((status = shoal_key_next(op, &row)) == 0) {
         for (size_t at = 0; at + RECEIPT_SIZE <= row->value_size; at += RECEIPT_SIZE) {
             digest_of(row->value + at, RECEIPT_SIZE, &receipt);
-            *digest_map_at(&past->receipts, &receipt) = 1;
+            *digest_map_at(&past->receipts, &receipt) |=
+                strncmp(row->key, prefix, prefix_size) == 0 ? RECEIPT_VALID : RECEIPT_OUTDATED;
         }
     }
     return cli_end_lookup(op, status);
 }
 
-bool swarm_past_has_receipt(const struct swarm_past *past, const struct digest *item) {
+enum fate swarm_past_limit(const struct swarm_past *past, const struct digest *item) {
     struct digest receipt;
     digest_of(item->bytes, RECEIPT_SIZE, &receipt);
-    return digest_map_get(&past->receipts, &receipt) != 0;
+    const uint64_t found = digest_map_get(&past->receipts, &receipt);
+    if (found & RECEIPT_VALID) {
+        return FATE_REMOVED;
+    }
+    return found ? FATE_UNCLEAR : FATE_LOST;
 }
 
 static int write_receipts(const struct swarm_past *past, struct shoal *shoal, const struct buf *receipts) {

@@ -22,7 +22,8 @@ struct swarm_past {
 int swarm_past_read(struct shoal *shoal, struct swarm_past *out);
 void swarm_past_release(struct swarm_past *past);
 bool swarm_past_names(const struct swarm_past *past, const char *name);
-bool swarm_past_has_receipt(const struct swarm_past *past, const struct digest *item);
+/* The highest fate that the receipts allow for a missing item. */
+enum fate swarm_past_limit(const struct swarm_past *past, const struct digest *item);
 /* A failure is only a warning. */
 void swarm_past_add_receipts(const struct swarm_past *past, struct shoal *shoal, const struct buf *receipts);
 

@@ -128,11 +128,16 @@ int reclaim_state(struct reclaim_run *r, struct old_state *state, struct sift *o
                          .selects_aside = r->options.save_to != NULL};
     TRY(sift_select(out));
     const bool has_work = out->counts[ITEM_SELECTED] > 0 || out->has_other_access;
+    int rc = CLI_DONE;
     if (has_work && r->options.save_to) {
-        TRY(save_selected(r, out));
+        rc = save_selected(r, out);
     } else if (has_work) {
-        TRY(merge_selected(r, out));
+        rc = merge_selected(r, out);
     }
+    if (r->options.yes && rc != CLI_UNAVAILABLE) {
+        swarm_past_add_receipts(&r->past, r->shoal, &out->receipts);
+    }
+    TRY(rc);
     for (enum item_class class = 0; class < ITEM_CLASSES; class ++) {
         r->counts[class] += out->counts[class];
     }

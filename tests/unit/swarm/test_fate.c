@@ -49,7 +49,7 @@ TEST(a_rollback_begins_after_the_last_shared_version) {
     (void)state;
     e.shared_ms = 50;
     assert_int_equal(FATE(e, .stored_ms = 49), FATE_REMOVED);
-    assert_int_equal(FATE(e, .stored_ms = 51), FATE_LOST);
+    assert_int_equal(FATE(e, .stored_ms = 51), FATE_UNCLEAR);
 }
 
 TEST(without_a_record_a_removal_needs_an_unbroken_history) {
@@ -76,4 +76,12 @@ TEST(a_combined_swarm_may_never_have_had_an_early_file) {
     loss.may_diverge = true;
     assert_int_equal(FATE(e, .stored_ms = 50, .shared_ms = 40), FATE_UNCLEAR);
     assert_int_equal(FATE(e, .stored_ms = 50, .shared_ms = 60), FATE_REMOVED);
+}
+
+TEST(a_later_loss_does_not_vouch_for_a_node_that_was_given_up) {
+    const struct fate_loss losses[] = {TAIL, {.first = 10, .last = 19, .time_ms = 400, .is_whole = true}};
+    struct fate_evidence e = after(losses);
+    (void)state;
+    e.loss_count = 2;
+    assert_int_equal(FATE(e, .stored_ms = 300), FATE_UNCLEAR);
 }
