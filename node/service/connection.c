@@ -60,7 +60,7 @@ static void start_multiplexing(struct connection *c) {
 
 /* ---- acting for another client ---------------------------------------------------------------------------------- */
 
-static void refuse_acting(struct connection *c, int status, const char *why) {
+static void refuse_connection(struct connection *c, int status, const char *why) {
     const struct client_message m = {.kind = CLIENT_RESULT,
                                      .u.result = {.status = status, .message = client_text_of(why)}};
     if (!c->multiplexed) {
@@ -72,7 +72,7 @@ static void refuse_acting(struct connection *c, int status, const char *why) {
 static void acting_decided(struct authorization *authorization, int status, const char *why) {
     struct connection *c = CONTAINER(authorization, struct connection, acts_for);
     if (status != 0 || c->closing) {
-        refuse_acting(c, status, why);
+        refuse_connection(c, status, why);
         return;
     }
 
@@ -96,9 +96,9 @@ static void begin_acting(struct connection *c, const uint8_t key[ACCESS_KEY_SIZE
     const struct service_params *node = service_node(c->params.service);
     struct access_hello hello = {0};
     if (c->params.principal->rights.access != ACCESS_ADMIN) {
-        refuse_acting(c, ERR_DENIED, "permission denied: acting for another client needs admin access");
+        refuse_connection(c, ERR_DENIED, "permission denied: acting for another client needs admin access");
     } else if (roster_versions(node->roster)->active < feature_version(FEATURE_REMOTE_CLIENTS)) {
-        refuse_acting(c, ERR_VERSION, "this node has not finished the upgrade that enables remote access; retry");
+        refuse_connection(c, ERR_VERSION, "this node has not finished the upgrade that enables remote access; retry");
     } else {
         memcpy(hello.key, key, sizeof(hello.key));
         c->acts_for.decided = acting_decided;
@@ -149,6 +149,12 @@ static int plain_receive(struct connection *c, const struct client_message *mess
     }
     if (!between_requests || message->kind != CLIENT_MULTIPLEX) {
         return channel_receive(channel, message);
+    }
+
+    /* A client up to release 0.6.0 takes a change without a key to another node only if it has not sent it yet. */
+    if (c->params.principal->remote && service_is_stopping(c->params.service)) {
+        refuse_connection(c, ERR_UNREACHABLE, MULTIPLEX_STOPPING);
+        return 0;
     }
 
     memcpy(c->client_session, message->u.multiplex.session, sizeof(c->client_session));

@@ -71,6 +71,7 @@ void status_serve_peer(const struct service_params *node, struct peers_call *cal
 /* Returns NULL for a kind that is not a request. */
 const struct operation *service_operation(enum client_kind request_kind);
 struct authorizer *service_authorizer(struct service *s);
+bool service_is_stopping(const struct service *s);
 
 struct requests {
     TAILQ_HEAD(, service_request) list;

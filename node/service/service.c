@@ -311,6 +311,10 @@ void service_begin_stop(struct service *s) {
     stop_announce(&s->requests);
 }
 
+bool service_is_stopping(const struct service *s) {
+    return s->requests.is_stopping;
+}
+
 enum service_work service_remaining_work(const struct service *s) {
     return stop_remaining_work(&s->requests, &s->clients);
 }

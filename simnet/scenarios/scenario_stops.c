@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/lib/core/files.h"
+#include "cli/lib/core/remote.h"
 #include "cli/lib/core/stop_watch.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
@@ -260,6 +261,16 @@ static int run_step(struct sim_fixture *d, struct sim_driver *driver, struct sto
     return rc;
 }
 
+static void expect_connection_elsewhere(struct sim_fixture *d, struct sim_driver *remote, uint32_t stopping) {
+    struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
+    const struct client_op *op =
+        client_call(sim_driver_client(remote), NULL, &(const struct client_call_params){.verb = "connect"});
+    fixture_run_for(d, 1000);
+    (void)client_endpoints(sim_driver_client(remote), endpoints);
+    const bool has_moved = strcmp(endpoints[0].address, sim_host_addr(fixture_host(d, stopping))) != 0;
+    script_expect(d->script, op->status == 0 && has_moved, "a stopping node takes a new remote connection");
+}
+
 void scenario_stop_limits(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .near = true});
     struct sim_driver *driver = gateway_client(d, &(const uint32_t){1}, 1);
@@ -276,12 +287,15 @@ void scenario_stop_limits(struct script *s) {
     fixture_start(d, 1);
     fixture_wait_healthy(d);
 
+    struct sim_driver *remote = remote_client_new(d, "");
     (void)client_stop_watch(sim_driver_client(driver));
     fixture_run_for(d, 1000);
     if (!s->failed) {
         node_hand_over(swarm_node(&d->stage.swarm, 1)->node, set_flag, may_exit);
     }
     script_expect(s, fixture_put(d, 1, "stops/refused", 1) == ERR_UNREACHABLE, "a stopping node takes a new request");
+    expect_connection_elsewhere(d, remote, 1);
+    sim_driver_free(remote);
     fixture_run_for(d, NODE_FINISH_MS / 2);
     script_expect(s, run_step(d, driver, &late, false) == 0 && !*may_exit, "a node leaves its gateway too early");
     fixture_run_for(d, NODE_FINISH_MS / 2 + 1000);

@@ -297,11 +297,14 @@ def test_a_session_of_the_dashboard_outlasts_its_node_with_the_same_rights(stack
 
     load = stack.enter_context(contextlib.closing(Load()))
     load.add("dashboard", 0.02, check)
+    if node_count > 1:
+        assert web.nobody.open(web.link(("--offline", "-d", swarm.data(3)))).status == 401
     for n in swarm.nodes:
         load.await_progress()
         swarm.nodes[n].stop()
         if node_count > 1:
             load.await_progress()
+            web.browser(("--offline",))
         swarm.start(n)
         wait_for("the swarm is healthy", swarm.is_healthy)
     load.await_progress()

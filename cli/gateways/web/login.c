@@ -18,7 +18,8 @@
 struct web_login {
     struct web_session session;
     const char *cookie;
-    const char *link; /* NULL for a login with a secret */
+    const char *link;      /* NULL for a login with a secret */
+    uint32_t present_node; /* For an offline link: the dashboard may have moved to another disk's node. */
 };
 
 /* Returns false, and sends nothing, unless the status is a fault of the link. */
@@ -132,8 +133,10 @@ static void start_session(struct web_request *r) {
 /* ---- links ------------------------------------------------------------------------------------------------------ */
 
 /* The swarm has no record of an offline link, so it must not work at another node or after a restart. */
-static const char *offline_fault(const struct web_service *service, const struct shoal_attestation *link) {
-    if (link->client_key || link->signer != service->own_node) {
+static const char *offline_fault(const struct web_service *service, uint32_t present_node,
+                                 const struct shoal_attestation *link) {
+    const bool is_of_own_node = link->signer == service->own_node || link->signer == present_node;
+    if (link->client_key || !is_of_own_node) {
         return "was not made on the socket that this dashboard uses";
     }
     if (link->issued_ms < service->started_ms) {
@@ -155,7 +158,7 @@ static void link_verified(struct web_request *r) {
 
     const char *fault = NULL;
     if (login->session.offline) {
-        fault = offline_fault(r->service, attestation);
+        fault = offline_fault(r->service, login->present_node, attestation);
     }
     if (fault) {
         web_fail(r, SHOAL_ERR_AUTH, "this offline login link %s; " NEW_OFFLINE_LINK, fault);
@@ -168,17 +171,35 @@ static void link_verified(struct web_request *r) {
     }
 }
 
+static void verify_link(struct web_request *r, const char *kind) {
+    const char *purpose = http_arena_printf(&r->arena, "%s%s", kind, r->host);
+    web_follow(r, shoal_verify(r->service->shoal, purpose, web_text(r, "code", "")), link_verified);
+}
+
+static void present_node_found(struct web_request *r) {
+    struct web_login *login = r->state;
+    const struct shoal_attestation *attestation;
+    const int rc = shoal_attestation_result(r->op, &attestation);
+    if (web_has_result(r, rc)) {
+        login->present_node = shoal_is_remote(r->service->shoal) ? 0 : attestation->signer;
+        verify_link(r, WEB_PURPOSE_OFFLINE_LOGIN);
+    }
+}
+
 /* Programs that check links send HEAD, which must not use one up. */
 void web_route_login(struct web_request *r) {
     struct web_login *login = web_new_state(r, sizeof(*login));
-    const bool offline = web_flag(r, "offline");
-    login->session.offline = offline;
-    const char *purpose =
-        http_arena_printf(&r->arena, "%s%s", offline ? WEB_PURPOSE_OFFLINE_LOGIN : WEB_PURPOSE_LOGIN, r->host);
+    login->session.offline = web_flag(r, "offline");
     if (strcmp(r->http->method, "HEAD") == 0) {
         web_fail(r, SHOAL_ERR_AUTH, "a login link needs GET");
-    } else if (!r->over) {
-        web_follow(r, shoal_verify(r->service->shoal, purpose, web_text(r, "code", "")), link_verified);
+    }
+    if (r->over) {
+        return;
+    }
+    if (login->session.offline) {
+        web_follow(r, shoal_attest(r->service->shoal, "web node", 1), present_node_found);
+    } else {
+        verify_link(r, WEB_PURPOSE_LOGIN);
     }
 }
 
