@@ -90,6 +90,8 @@ foreach(source ${unit_tests})
     shoal_test(${name} ${source} shoal_uv unit threads)
   elseif(name MATCHES "^test_(client_(negotiation|remote|sealed_put|verdict)$|cron$|jobs?_)")
     shoal_test(${name} ${source} shoal_jobs unit)
+  elseif(name STREQUAL "test_fate")
+    shoal_test(${name} ${source} shoal_recovery unit)
   elseif(name STREQUAL "test_resources")
     shoal_test(${name} ${source} shoal_system unit)
   elseif(name MATCHES "^test_(raft_|rights$|fs_holder$)") # these need the disk of a bare core, or the simulated ports
