@@ -150,9 +150,10 @@ static uint64_t arcs_to_keep(const struct fit_look *look) {
 /* A node that still has space judges the limit that it will need, so that writers wait for it once it is full. */
 static enum limit_verdict judge_limit(const struct fit_look *look, uint64_t arcs) {
     const bool keeps_its_votes = arcs >= look->survey->nodes[look->row->node].votes;
+    const bool may_return_votes = look->has_new_share && !look->survey->has_leaver; /* A rebuild needs every copy. */
     struct limit_request request = {.arcs = (uint32_t)arcs,
                                     .arc_bytes = look->survey->arc_bytes,
-                                    .declines_share = look->overflows && (look->has_new_share || keeps_its_votes)};
+                                    .declines_share = look->overflows && (may_return_votes || keeps_its_votes)};
     if (arcs == look->placed) {
         request.arcs = look->placed * 3 / 4;
     }

@@ -388,7 +388,7 @@ static bool is_full(const struct groups *g, uint32_t node) {
 /* A full node must neither replace a voter that could stay nor enlarge the quorum (I22). */
 static bool promotion_lacks_space(const struct replica *r, const struct raft_replica *learner,
                                   const struct raft_replica *leaving) {
-    if (!is_full(r->groups, learner->node)) {
+    if (!is_full(r->groups, learner->node) || !groups_has_feature(r->groups, FEATURE_REAL_SPACE)) {
         return false;
     }
     if (!leaving) {
