@@ -188,10 +188,11 @@ shoal_library(shoal_fs node/fs shoal_files shoal_spaces)
 shoal_library(shoal_service node/service shoal_fs shoal_members)
 shoal_library(shoal_node node/runtime shoal_service)
 shoal_library(shoal_recovery node/recovery shoal_node)
-shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node shoal_system PkgConfig::UV $<TARGET_NAME_IF_EXISTS:PkgConfig::CARES>
+shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node shoal_system PkgConfig::UV
               Threads::Threads)
 shoal_library(shoal_daemon node/daemon shoal_node shoal_text)
 if(CARES_FOUND)
+  target_link_libraries(shoal_uv PUBLIC PkgConfig::CARES)
   set_property(SOURCE node/uv/net_srv_absent.c PROPERTY HEADER_FILE_ONLY ON)
 else()
   set_property(SOURCE node/uv/net_srv.c PROPERTY HEADER_FILE_ONLY ON)
