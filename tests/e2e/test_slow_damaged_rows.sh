@@ -67,6 +67,7 @@ start_with_corrupt() { # ROW
 
 # Patterns of rows. After a position, a key of a file system has its bucket and a tag: h for the head, i for an inode.
 TREE='^hard:.\{16\}0474726565'
+BOOKMARK='^clients:.\{16\}41.\{64\}$'
 KEY='^spaces:.*6b706c61696e$'
 python3 "$e2e/corrupt_row.py" "$work/0/meta" >"$work/rows" || fail "cannot list the rows"
 head=$(grep "${TREE}68\$" "$work/rows")
@@ -78,6 +79,7 @@ home=$(echo "$head" | sed 's/^hard://; s/68$//') # the key of the bucket's own r
 } | awk -v step="${STEP:-3}" 'NR % step == 0' >"$work/chosen"
 
 echo "hard:$home" >>"$work/chosen"
+grep "$BOOKMARK" "$work/rows" >>"$work/chosen" || fail "the backup has left no bookmark"
 gaps=0
 while read -r row <&3; do
     start_with_corrupt "$row"
