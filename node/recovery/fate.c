@@ -32,14 +32,14 @@ static enum fate fate_in_loss(const struct fate_evidence *evidence, const struct
     return may_have_survived ? FATE_UNCLEAR : FATE_LOST;
 }
 
-/* A rescue before protocol 13 has left only a higher era. A rollback of all nodes may have left nothing, but it has
- * also taken every later version of the source. */
-static enum fate fate_without_loss(const struct fate_evidence *evidence, const struct fate_item *item) {
-    const bool is_unbroken = evidence->is_replicated && evidence->swarm_era == evidence->source_era;
-    if (is_unbroken && !item->may_be_later && item->stored_ms < shared_ms(evidence, item)) {
-        return FATE_REMOVED;
-    }
-    return FATE_UNCLEAR;
+/* A rollback of all nodes may have left no record, but it has also taken every later version of the source. */
+static bool excludes_rollback(const struct fate_evidence *evidence, const struct fate_item *item) {
+    return !item->may_be_later && item->stored_ms < shared_ms(evidence, item);
+}
+
+/* A rescue before protocol 13 has left only a higher era. */
+static bool excludes_rescue(const struct fate_evidence *evidence) {
+    return evidence->is_replicated && evidence->swarm_era == evidence->source_era;
 }
 
 enum fate fate_of(const struct fate_evidence *evidence, const struct fate_item *item) {
@@ -60,5 +60,13 @@ enum fate fate_of(const struct fate_evidence *evidence, const struct fate_item *
             fate = MAX(fate, FATE_UNCLEAR);
         }
     }
-    return has_later_loss ? fate : fate_without_loss(evidence, item);
+    if (fate != FATE_REMOVED) {
+        return fate;
+    }
+    /* No recorded loss has taken the item, but an unrecorded one may have. */
+    if (!excludes_rollback(evidence, item)) {
+        return FATE_UNCLEAR;
+    }
+    const bool are_rescues_recorded = has_later_loss && evidence->source_records_losses;
+    return are_rescues_recorded || excludes_rescue(evidence) ? FATE_REMOVED : FATE_UNCLEAR;
 }

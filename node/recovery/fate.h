@@ -24,9 +24,11 @@ struct fate_evidence {
     const struct fate_loss *losses;
     size_t loss_count;
     uint32_t swarm_era, source_era;
+    bool source_records_losses; /* it was at protocol 13, so each rescue since has left a record */
+
     bool is_related;    /* the swarm continues that of the source */
     bool is_replicated; /* it needs no repair after a corrupt row, which earlier releases did not record */
-    uint64_t shared_ms; /* of the newest version that both have */
+    uint64_t shared_ms; /* of the newest version that both have; 0 if the source may mix histories */
     /* Unless 0, a state of this time is known that already lacks the source's versions. */
     uint64_t superseded_ms;
 };

@@ -1,6 +1,7 @@
 /* Reclaims from a backup. Its newest snapshot may date from after the loss, so every snapshot counts. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "cli/backup/bucket_kinds.h"
@@ -33,6 +34,11 @@ static int repair_lost(struct reclaim_run *r, struct old_state *state) {
     return rc;
 }
 
+static bool has_bookmark(const struct saved_snapshot *snapshot) {
+    static const struct shoal_bookmark_token none;
+    return memcmp(&snapshot->bookmark, &none, sizeof(none)) != 0;
+}
+
 static int take_snapshot(struct reclaim_run *r, struct old_state *state, uint64_t number) {
     struct sift sift;
     if (saved_snapshot_read(state->archive, number, &state->snapshot) != CLI_DONE ||
@@ -41,6 +47,7 @@ static int take_snapshot(struct reclaim_run *r, struct old_state *state, uint64_
         return CLI_DONE;
     }
     printf("snapshot %" PRIu64 " of %s:\n", number, state->archive->path);
+    state->records_losses = has_bookmark(&state->snapshot);
     kinds_recover(&state->snapshot, &state->catalog);
     kinds_drop_old_paths(&state->catalog);
     maintain_drop_lost(&state->snapshot, &state->catalog);

@@ -61,6 +61,19 @@ static void check_sources(struct combination *c) {
     }
 }
 
+static void note_origin(struct combination *c) {
+    uint32_t used = 0;
+    c->state.records_losses = true;
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct combine_source *source = &c->report->sources[i];
+        if (source->arcs_used > 0) {
+            c->state.records_losses &= source->swarm.records_losses;
+            used++;
+        }
+    }
+    c->state.is_mixed = used > 1;
+}
+
 static int read_state(struct txn *txn, void *ctx) {
     struct combination *c = ctx;
     struct saved_snapshot *snapshot = &c->state.snapshot;
@@ -98,6 +111,7 @@ static int mark_references(struct txn *txn, void *ctx) {
 static int take_combined(struct combination *c) {
     struct old_disk_set *disks = &c->run->disks;
     c->bits = (unsigned)__builtin_ctz(c->report->arcs);
+    note_origin(c);
     int status = old_disks_read(disks, c->store, DISK_META, read_state, c);
     const int rc = reclaim_state(c->run, &c->state, &c->sift);
     if (rc == CLI_DONE && status == 0 && c->state.superseded_ms == 0) {

@@ -550,9 +550,13 @@ int sift_select(struct sift *s) {
     s->evidence = s->past->evidence;
     s->evidence.source_era = (uint32_t)state->snapshot.era;
     s->evidence.is_related = digest_equal(&state->snapshot.swarm, &s->past->id);
+    s->evidence.source_records_losses = state->records_losses;
     s->evidence.superseded_ms = state->superseded_ms;
     each_item(s, CATALOG_KIND("space"), note_own_space);
     each_item(s, CATALOG_KIND("file"), note_shared);
+    if (state->is_mixed) {
+        s->evidence.shared_ms = 0;
+    }
 
     sift_items(s);
     each_item(s, CATALOG_KIND("fence"), sift_fence);

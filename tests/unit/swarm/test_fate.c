@@ -5,8 +5,14 @@
 /* An arc has lost its changes between the times 100 and 200. */
 static const struct fate_loss TAIL = {.last = 9, .time_ms = 200, .is_whole = true, .kept_ms = 100};
 
+/* The source has protocol 13, and its version of the time 190 has survived in another arc. */
 static struct fate_evidence after(const struct fate_loss *loss) {
-    return (struct fate_evidence){.losses = loss, .loss_count = 1, .swarm_era = 5, .is_related = true};
+    return (struct fate_evidence){.losses = loss,
+                                  .loss_count = 1,
+                                  .swarm_era = 5,
+                                  .source_records_losses = true,
+                                  .is_related = true,
+                                  .shared_ms = 190};
 }
 
 #define FATE(evidence, ...) fate_of(&(evidence), &(const struct fate_item){__VA_ARGS__})
@@ -83,5 +89,31 @@ TEST(a_later_loss_does_not_vouch_for_a_node_that_was_given_up) {
     struct fate_evidence e = after(losses);
     (void)state;
     e.loss_count = 2;
+    e.shared_ms = 350;
     assert_int_equal(FATE(e, .stored_ms = 300), FATE_UNCLEAR);
+}
+
+TEST(a_recorded_loss_does_not_hide_a_rescue_before_protocol_13) {
+    struct fate_evidence e = after(&TAIL);
+    (void)state;
+    e.source_records_losses = false;
+    e.is_replicated = true;
+    assert_int_equal(FATE(e, .stored_ms = 50), FATE_UNCLEAR);
+    assert_int_equal(FATE(e, .stored_ms = 50, .position = 10), FATE_UNCLEAR);
+    assert_int_equal(FATE(e, .stored_ms = 150), FATE_LOST);
+    e.source_era = e.swarm_era;
+    assert_int_equal(FATE(e, .stored_ms = 50), FATE_REMOVED);
+    e.is_replicated = false;
+    assert_int_equal(FATE(e, .stored_ms = 50), FATE_UNCLEAR);
+}
+
+TEST(a_recorded_loss_does_not_hide_an_undetected_rollback) {
+    struct fate_evidence e = after(&TAIL);
+    (void)state;
+    e.shared_ms = 50;
+    assert_int_equal(FATE(e, .stored_ms = 49), FATE_REMOVED);
+    assert_int_equal(FATE(e, .stored_ms = 50), FATE_UNCLEAR);
+    assert_int_equal(FATE(e, .stored_ms = 60, .position = 10), FATE_UNCLEAR);
+    assert_int_equal(FATE(e, .stored_ms = 49, .position = 10, .may_be_later = true), FATE_UNCLEAR);
+    assert_int_equal(FATE(e, .stored_ms = 60, .shared_ms = 70), FATE_REMOVED);
 }
