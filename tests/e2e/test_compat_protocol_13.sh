@@ -1,0 +1,20 @@
+#!/bin/sh
+# A pending loss, a bookmark and a member's reported space keep their layouts and their meanings.
+# shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/../compat/lib.sh"
+
+unpack "$compat/protocol-13/nodes.tar.xz"
+local_rows | diff -u "$compat/protocol-13/nodes.local" - || fail "the local rows differ"
+start_unpacked
+[ "$(shoal 2 cat docs/numbers)" = "$(seq 10000)" ] || fail "the content differs"
+expect 7 "the loss is pending" shoal 2 lost --record
+grep -q '^event   rollback, ' "$work/stdout" || fail "the record has: $(cat "$work/stdout")"
+expect 0 "its acceptance" shoal 2 lost --accept
+expect 0 "the counter has not fallen" shoal 2 backup "$work/backup"
+expect 0 "the record is empty" shoal 2 lost --record
+stop_unpacked
+
+unpack "$compat/protocol-13/nodes.tar.xz"
+start_unpacked
+refused 7 'rolled back' "a later bookmark reveals a rollback" shoal 2 backup "$work/later"
