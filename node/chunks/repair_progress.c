@@ -83,7 +83,8 @@ static bool is_arriving(const struct chunks *c, uint32_t group) {
 /* After a restart no group is unverified, but a learner still lacks most of what its audit has not reached. */
 static void add_present(const struct repair *r, uint32_t group, struct repair_progress *out) {
     const struct repair_group *g = &r->groups[group];
-    if (g->is_paused) {
+    /* The flag outlasts the shortage until the next review. */
+    if (g->is_paused && !rebuild_space_is_ample(r->chunks->params.groups, group)) {
         out->paused_arcs++;
     }
     if (g->unverified || (g->audit != AUDIT_NONE && is_arriving(r->chunks, group))) {
