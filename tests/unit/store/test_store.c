@@ -561,7 +561,7 @@ TEST(test_bad_places_are_refused, setup_lmdb, teardown) {
     struct store_report report = {.text = ""};
     const struct store_options options = {.path = p->directory, .map_size = MAP_SIZE};
     assert_int_equal(store_open_lmdb(&options, &report, &s), 0);
-    assert_true(report.emptied && strstr(report.text, path));
+    assert_true(report.copied && report.incomplete && strstr(report.text, path));
     store_close(s);
 }
 
