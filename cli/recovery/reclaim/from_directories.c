@@ -195,6 +195,10 @@ static int count_strays(struct reclaim_run *r) {
     if (is_accepted && strays.of_members > 0) {
         cli_error("warning: %" PRIu64 " chunks belong to removed files, or to those whose loss you have accepted",
                   strays.of_members);
+    } else if (is_unbroken && strays.of_members > 0) {
+        cli_error("warning: %" PRIu64 " chunks are taken for those of removed files; keep the source if all nodes "
+                  "were ever rolled back to old copies",
+                  strays.of_members);
     }
     return CLI_DONE;
 }
