@@ -69,9 +69,12 @@ void scenario_coded_move(struct script *s) {
     fixture_end(d);
 }
 
-/* Five and four voters both have k = 3, and three of the four are a majority. */
+/* Five and four voters both have k = 3, and three of the four are a majority. With placement by real space, the full
+ * voter would be the one that leaves. */
 void scenario_coded_shrink(struct script *s) {
-    struct sim_fixture *d = coded_fixture_new(s, 5, 5);
+    const struct fixture_options options = {
+        .nodes = 5, .replicas = 5, .protocol_cap = feature_version(FEATURE_REAL_SPACE) - 1, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
     struct coded_file f = coded_put_shards(d, 5);
     uint32_t victim = placed_host(d, 4);
     take_shard(d, victim);
