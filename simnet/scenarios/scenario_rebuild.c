@@ -211,6 +211,47 @@ void scenario_rebuild_order_audits(struct script *s) {
     check_order(s, 8);
 }
 
+/* The first node that joins after a loss runs out of space. The second must get its arcs all the same. */
+static void check_overtaking(struct script *s, uint32_t protocol_cap) {
+    const struct fixture_options options = {
+        .nodes = 5, .founders = 3, .bits = 3, .out_after_ms = OUT_MS, .protocol_cap = protocol_cap, .unique = true};
+    const uint32_t lost = 3, cramped = 4, spacious = 5;
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    struct arrivals stalled = {d, cramped, {false}}, repairs = {d, spacious, {false}};
+    put_files(d, "file", 100, CHUNKY);
+    fixture_crash(d, lost, SIM_CRASH_POWER);
+    fixture_run_for(d, 2 * OUT_MS);
+    join_slowly(d, cramped, CHUNKY);
+    fixture_run_for(d, 3000);
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, cramped), RESERVE + 2 * MIB);
+    limit_repair(d, cramped, 0);
+
+    fixture_join(d, spacious, 1);
+    script_require(s, fixture_ready(d, spacious, SOON_MS), "the second node starts");
+    fixture_run_for(d, 3000);
+    note_placed(d, &stalled);
+    note_placed(d, &repairs);
+    for (uint32_t group = 1; group < group_count(d); group++) {
+        stalled.is_awaited[group] &= repairs.is_awaited[group];
+    }
+    script_expect(s, fixture_run_until(d, SOON_MS, all_arrived, &repairs), "a learner without space blocks a repair");
+    script_require(s, count_awaited(&stalled) > 0, "a repaired arc still waits for the node without space");
+    expect_all_chunks(d, spacious);
+
+    sim_disk_fill(fixture_host(d, cramped), SIM_DISK_EMPTY);
+    script_expect(s, fixture_run_until(d, SOON_MS, all_arrived, &stalled), "the overtaken learner does not resume");
+    fixture_end(d);
+}
+
+void scenario_rebuild_overtakes(struct script *s) {
+    check_overtaking(s, 0);
+}
+
+void scenario_rebuild_overtakes_older(struct script *s) {
+    check_overtaking(s, feature_version(FEATURE_REAL_SPACE) - 1);
+}
+
 /* A window holds eight references of a group, which has about twenty-five. */
 void scenario_rebuild_windows(struct script *s) {
     const struct fixture_options options = {.nodes = 4, .founders = 3, .bits = 2, .repair_items = 4, .unique = true};

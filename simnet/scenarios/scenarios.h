@@ -147,6 +147,8 @@
     X(repair_beside_users, "repair-beside-users",                                                                      \
       "repair under load is paced, and starts with the groups that have lost most")                                    \
     X(rebuild_space, "rebuild-space", "the rebuild of a lost host leaves space for writes, and status warns first")    \
+    X(rebuild_overtakes, "rebuild-overtakes", "a learner without space must not block the repair of a lost copy")      \
+    X(rebuild_overtakes_older, "rebuild-overtakes-older", "the same with a protocol that has no limits")               \
     X(rebuild_order, "rebuild-order", "arcs that have lost a copy overtake those that only move")                      \
     X(rebuild_order_audits, "rebuild-order-audits", "the same if repair can track few of the missing chunks")          \
     X(rebuild_windows, "rebuild-windows", "I6, a new replica votes only after the last window of its audit")           \

@@ -63,8 +63,23 @@ bool rebuild_space_allows(const struct groups *g, uint32_t group, uint64_t size)
     return !is_bounded(g, group) || fits(g, size + CHUNK_STORED_MAX);
 }
 
+static uint64_t margin_of(uint64_t used_bytes) {
+    return MARGIN_MIN_BYTES + used_bytes / MARGIN_PARTS;
+}
+
 uint64_t rebuild_space_margin(const struct groups *g) {
-    return MARGIN_MIN_BYTES + disk_used_bytes(g->params.disk) / MARGIN_PARTS;
+    return margin_of(disk_used_bytes(g->params.disk));
+}
+
+bool rebuild_space_is_short_at(const struct groups *g, uint32_t node) {
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    if (!ping) {
+        return false;
+    }
+    if (ping->disk == DISK_FULL) {
+        return true;
+    }
+    return ping->usable_bytes > 0 && rebuild_space_of(ping->used, ping->usable_bytes) < margin_of(ping->used);
 }
 
 bool rebuild_space_is_ample(const struct groups *g, uint32_t group) {

@@ -17,6 +17,7 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 #include "node/groups/placement/guards_internal.h"
+#include "node/groups/placement/rebuild_space.h"
 #include "node/groups/placement/slots.h"
 
 #define THIN_VOTERS 3 /* A group with fewer voters tolerates no failure. */
@@ -519,19 +520,57 @@ static enum replica_progress begin_addition(struct replica *r, const struct raft
     return MOVING;
 }
 
+/* Of several learners, the one in the highest state goes first. */
+enum learner_state { LEARNER_UNREACHABLE, LEARNER_LACKS_SPACE, LEARNER_ADVANCES };
+
+static enum learner_state learner_state_of(const struct groups *g, uint32_t node) {
+    if (!peers_alive(g->params.peers, node)) {
+        return LEARNER_UNREACHABLE;
+    }
+    return rebuild_space_is_short_at(g, node) ? LEARNER_LACKS_SPACE : LEARNER_ADVANCES;
+}
+
 /* Returns the learner that is to be promoted or dropped next, or NULL. */
 static const struct raft_replica *moving_learner(const struct replica *r, const struct raft_config *config,
                                                  const struct goal *goal) {
+    const struct raft_replica *found = NULL;
     for (uint32_t i = config->count; i-- > 0;) {
         const struct raft_replica *row = &config->replicas[i];
         if (row->flags != RAFT_LEARNER) {
             continue;
         }
-        if (!roles_is_lasting_learner(r->groups, row->node, row->flags) || is_wanted(r, config, goal, row->node)) {
+        if (!is_wanted(r, config, goal, row->node)) {
+            if (roles_is_lasting_learner(r->groups, row->node, row->flags)) {
+                continue;
+            }
             return row;
         }
+        if (!found || learner_state_of(r->groups, row->node) > learner_state_of(r->groups, found->node)) {
+            found = row;
+        }
     }
-    return NULL;
+    return found;
+}
+
+/* A voter that is lost or draining is replaced at once, also in a group that may not grow yet. */
+static bool defers_addition(const struct replica *r, const struct raft_config *config) {
+    return recoding_defers_growth(r) && !substitute_leaver(r->groups, config);
+}
+
+/* Adds a node of the placement that has space, beside a learner that has none. That learner stays: if it were dropped,
+ * its node would have space again, and two small nodes would copy the arc in turn for ever. */
+static enum replica_progress overtake_learner(struct replica *r, const struct raft_config *config,
+                                              const struct goal *goal, bool may_start) {
+    for (unsigned i = 0; i < goal->count; i++) {
+        const uint32_t node = goal->nodes[i];
+        if (raft_config_find_node(config, node) || rebuild_space_is_short_at(r->groups, node)) {
+            continue;
+        }
+        if (roles_may_arrive(r, node) && !defers_addition(r, config)) {
+            return begin_addition(r, config, node, may_start);
+        }
+    }
+    return WAITING;
 }
 
 static bool is_limited(const struct groups *g, uint32_t node) {
@@ -588,9 +627,9 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
         r->move.deciding = 0; /* The same replica may be promoted much later, and needs a new check then. */
     }
 
-    bool alive = learner && peers_alive(r->groups->params.peers, learner->node);
-    if (!alive) {
-        /* Only one request can be outstanding, and a reachable learner goes first: a removed node may never respond. */
+    const enum learner_state state = learner ? learner_state_of(r->groups, learner->node) : LEARNER_UNREACHABLE;
+    if (state != LEARNER_ADVANCES) {
+        /* Only one request can be outstanding. A learner that advances goes first: a removed node may never respond. */
         send_removals(r, config);
     }
 
@@ -600,15 +639,18 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
         return begin_removal(r, &joint, may_start);
     }
     if (learner) {
+        const uint64_t config_index = config->index;
         advance_learner(r, status, config, learner, &goal);
-        return alive ? MOVING : WAITING;
+        if (state == LEARNER_LACKS_SPACE && raft_config(r->raft)->index == config_index) {
+            return overtake_learner(r, config, &goal, may_start);
+        }
+        return state == LEARNER_UNREACHABLE ? WAITING : MOVING;
     }
     if (goal_missing(r, config, &goal, &missing)) {
         if (missing == 0) {
             missing = substitute(r, config, &goal);
         }
-        /* A voter that is lost or draining is replaced at once, also in a group that may not grow yet. */
-        if (missing == 0 || (recoding_defers_growth(r) && !substitute_leaver(r->groups, config))) {
+        if (missing == 0 || defers_addition(r, config)) {
             return WAITING;
         }
         return begin_addition(r, config, missing, may_start);
