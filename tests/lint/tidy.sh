@@ -11,8 +11,9 @@ cd "$1"
 need clang
 [ -e "$build/compile_commands.json" ] || { echo "lint: no compile_commands.json in $build" >&2; exit 1; }
 jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
-files=$(sources | grep '\.c$' | grep -vE '/(windows|macos)/') # those need the headers of their systems
+files=$(sources | grep '\.c$')
 if [ $# -gt 2 ]; then
     files=$(sh "$here/since_release.sh" && echo "$files" | sh "$here/../sample.sh" pick "$3" tidy)
 fi
-echo "$files" | awk '!seen[$0]++' | xargs -P "$jobs" -n 1 sh "$here/tidy_one.sh" "$build"
+# The files for Windows and macOS need the headers of those systems.
+echo "$files" | grep -vE '/(windows|macos)/' | awk '!seen[$0]++' | xargs -P "$jobs" -n 1 sh "$here/tidy_one.sh" "$build"
