@@ -9,6 +9,7 @@
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_encryption.h"
 #include "cli/lib/shoal_gateway.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/queue.h"
@@ -164,6 +165,7 @@ static int open_like(const struct shoal *model, const char *client_key, struct l
         target->endpoint_count = client_endpoints(model->core, target->endpoints);
     }
     TRY(lib_open(&(const struct shoal_open_options){.no_thread = model->no_thread}, target, &s));
+    CHECK(s);
     if (!client_take_after(s->core, model->core)) {
         shoal_close(s);
         return lib_set_error(ERR_INVALID, "shoal_open_like: the model must not act for another client");
