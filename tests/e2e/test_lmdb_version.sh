@@ -5,7 +5,7 @@
 cd "$work" || exit 1
 
 configure() { # VERSION
-    cmake -DLMDB_VERSION="$1" -P "$e2e/../../node/store/lmdb.cmake"
+    cmake -Don_linux=ON -DLMDB_VERSION="$1" -P "$e2e/../../node/store/lmdb.cmake"
 }
 
 with_lmdb_one() { # ARGUMENT...
