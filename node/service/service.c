@@ -325,15 +325,18 @@ void service_stored(void *service) {
 
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
+#define FIRST_REQUEST_OF_0_7 CLIENT_YIELD
+
 /* Each named operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX. Those on files and spaces are exported from the
- * start, so that rate() sees their first errors, and the administrative ones after their first request. */
+ * start, so that rate() sees their first errors, and the administrative ones after their first request. So are all
+ * newer ones, because the text has no space for more. */
 static void register_operations(struct service_params *p) {
     _Static_assert(CLIENT_KINDS <= METRIC_OPERATIONS, "every request has its metrics");
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
         const struct operation *op = service_operation(kind);
         CHECK(!op || op->rule.names != 0);
         p->serves_data[kind] = op && !operation_is_operational(op);
-        if (p->serves_data[kind]) {
+        if (p->serves_data[kind] && kind < FIRST_REQUEST_OF_0_7) {
             p->metrics->operation_names[kind] = client_kind_name(kind);
         } else {
             p->metrics->operation_names[kind] = NULL;
