@@ -252,7 +252,8 @@ static int seek_checked(struct txn *t, enum txn_table table, struct slice key, s
         return rc;
     }
     if (!key_valid(found)) {
-        return txn_result(t, ERR_CORRUPT);
+        t->error = ERR_CORRUPT;
+        return ERR_CORRUPT;
     }
 
     if (rc == 0 && ret_value) {
