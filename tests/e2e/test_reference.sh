@@ -57,7 +57,7 @@ for command in $commands; do
     for option in $listed; do
         accepts "$command" "$option" || problems="$problems $command rejects $option;"
     done
-    source=$(grep -l "^const struct cli_command command_$(echo "$command" | tr - _) = " "$cli"/cmd/*.c "$cli"/daemon/*.c "$cli"/recovery/*.c) ||
+    source=$(grep -l "^const struct cli_command command_$(echo "$command" | tr - _) = " "$cli"/cmd/*.c "$cli"/daemon/*.c "$cli"/recovery/*.c "$cli"/recovery/*/*.c) ||
         fail "no file defines the command $command"
     [ "$command" != node ] || source=$cli/daemon/node_options.c
     for option in -d $shared $(candidates_in "$source"); do
