@@ -399,7 +399,7 @@ static int recover_header(struct archive *a, enum archive_use use) {
         }
     }
     if (a->header_corrupt) {
-        cli_error("%s/" HEADER " is missing or corrupt; 'shoal backup' repairs it", a->path);
+        cli_log("%s/" HEADER " is missing or corrupt; 'shoal backup' repairs it", a->path);
         return CLI_DONE;
     }
     if (use == ARCHIVE_WRITE) {

@@ -58,13 +58,12 @@ static uint32_t reserve_era(const struct archive *archive, const struct saved_sn
     const bool is_read = archive_read_restored(archive, &restored);
     const uint32_t era = MAX(least, leave_gap_below_reserve(restored));
     if (!archive_write_restored(archive, era)) {
-        cli_error("warning: cannot write %s/" ARCHIVE_RESTORED ": %s; another restore from it would repeat the fencing "
-                  "tokens of this swarm, so take a new backup soon",
-                  archive->path, strerror(errno));
+        cli_warning("cannot write %s/" ARCHIVE_RESTORED ": %s; another restore from it would repeat the fencing "
+                    "tokens of this swarm, so take a new backup soon",
+                    archive->path, strerror(errno));
     } else if (!is_read || era <= MAX(restored, snapshot->last_node)) {
-        cli_error(
-            "warning: this swarm may repeat the fencing tokens of an earlier one; reset the highest token in other "
-            "systems that check them");
+        cli_warning("this swarm may repeat the fencing tokens of an earlier one; reset the highest token in other "
+                    "systems that check them");
     }
     return era;
 }

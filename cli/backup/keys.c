@@ -35,7 +35,7 @@ static void read_key(const char *bucket, struct bucket_key *out) {
     if (rc == 0 && bucket_key_parse_recovery(text, strlen(text), secret)) {
         CHECK(bucket_key_derive(secret, out) == 0);
     } else if (rc != SHOAL_ERR_NOT_FOUND) {
-        cli_error("warning: %s", shoal_error());
+        cli_warning("%s", shoal_error());
     }
     explicit_bzero(text, sizeof(text));
     explicit_bzero(secret, sizeof(secret));

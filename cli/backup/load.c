@@ -132,9 +132,9 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
 
 static void warn_if_flattened(const struct catalog_item *item) {
     if (kinds_is_flattened(item->value)) {
-        cli_error("warning: release 0.3.0 has saved the file system %s without its hard links, extended attributes and "
-                  "the mode of its root, which is now 1777",
-                  item->name);
+        cli_warning("release 0.3.0 has saved the file system %s without its hard links, extended attributes and "
+                    "the mode of its root, which is now 1777",
+                    item->name);
     }
 }
 
@@ -244,13 +244,13 @@ static int prepare_bucket(const struct partial_params *params, const struct cata
     if (bucket_copy_lacks_storage(copy) && params->updates_buckets) {
         TRY(bucket_write_storage(copy->shoal, copy->source));
     } else if (bucket_copy_lacks_storage(copy) && copy->target.access == SHOAL_ACCESS_ADMIN) {
-        cli_error("warning: the bucket %s lacks its saved class or compression; set them with 'shoal bucket set', or "
-                  "use --merge",
-                  item->name);
+        cli_warning("the bucket %s lacks its saved class or compression; set them with 'shoal bucket set', or "
+                    "use --merge",
+                    item->name);
     }
     bucket_copy_review(copy, warning);
     if (warning[0] != '\0') {
-        cli_error("%s", warning);
+        cli_warning("%s", warning);
     }
     return CLI_DONE;
 }

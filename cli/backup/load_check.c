@@ -71,9 +71,9 @@ static int compare_with_free_space(const struct load_params *params, const struc
     format_size(may_fit ? totals.bytes + totals.old_bytes : least.bytes, needed);
     format_size(swarm->usable, usable);
     if (may_fit) {
-        cli_error("warning: the snapshot has %s, and the swarm has space for %s; it fits only if shared content, "
-                  "coding or compression save enough",
-                  needed, usable);
+        cli_warning("the snapshot has %s, and the swarm has space for %s; it fits only if shared content, "
+                    "coding or compression save enough",
+                    needed, usable);
         return CLI_DONE;
     }
     cli_error("the snapshot needs at least %s, but the swarm has space for %s, until the disk of node %u is full; "

@@ -94,9 +94,9 @@ void load_compare_master_key(struct load_sender *sender, struct shoal *shoal, co
     const bool is_decoded = shoal_file_info(op, &file) == 0 && decode_sse(&file->system, &present);
     const bool differs = is_decoded && strcmp(present.encryption.master, saved.encryption.master) != 0;
     if (differs && !atomic_exchange(&sender->has_warned_of_master_key, true)) {
-        cli_error("warning: unchanged objects keep their master key: %s has '%s', and '%s' in the snapshot; if the "
-                  "first is lost, remove such objects and restore them again",
-                  name, present.encryption.master, saved.encryption.master);
+        cli_warning("unchanged objects keep their master key: %s has '%s', and '%s' in the snapshot; if the "
+                    "first is lost, remove such objects and restore them again",
+                    name, present.encryption.master, saved.encryption.master);
     }
     shoal_op_free(op);
 }

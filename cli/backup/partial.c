@@ -125,7 +125,7 @@ static int fit_lock(const struct name_restore *r, struct shoal_object_lock *lock
         rc = cli_report(op, status);
     }
     if (rc == CLI_DONE && (status != 0 || !found->record.object_lock)) {
-        cli_error("warning: %s is restored without its object lock, because its bucket has none", r->shown);
+        cli_warning("%s is restored without its object lock, because its bucket has none", r->shown);
         *lock = (struct shoal_object_lock){0};
     }
     shoal_op_free(op);
@@ -158,9 +158,9 @@ static int check_current(const struct name_restore *r, const struct shoal_file *
                   SHOAL_OPTIONS(shoal_change_options, .if_version = current->version,
                                 .attributes = attributes_of_copy(current->attributes, current->modified_ms),
                                 .system = current->system, .lock = current->lock)));
-        cli_error("warning: %s was composed from parts, so it is repaired as a new version; if the bucket keeps the "
-                  "replaced one, that stays unreadable",
-                  r->shown);
+        cli_warning("%s was composed from parts, so it is repaired as a new version; if the bucket keeps the "
+                    "replaced one, that stays unreadable",
+                    r->shown);
         r->restorer->repaired++;
     }
     return CLI_DONE;
@@ -353,11 +353,11 @@ int partial_restore(const struct partial_params *params) {
         printf("%" PRIu64 " restored; %" PRIu64 " repaired; %" PRIu64 " unchanged; %" PRIu64 " failed\n",
                (uint64_t)r.restored, (uint64_t)r.repaired, (uint64_t)r.unchanged, failed + r.differing);
     } else if (rc == CLI_DONE && r.restored + r.repaired + r.differing == 0) {
-        cli_error("no file would be restored or repaired; %" PRIu64 " unchanged", (uint64_t)r.unchanged);
+        cli_log("no file would be restored or repaired; %" PRIu64 " unchanged", (uint64_t)r.unchanged);
     }
     if (params->updates_buckets && !params->overwrite && failed + r.differing > 0) {
-        cli_error("note: --bucket-settings needs neither these files nor --overwrite; to restore only the settings, "
-                  "add --no-files, or name one unchanged file of the bucket");
+        cli_note("--bucket-settings needs neither these files nor --overwrite; to restore only the settings, "
+                 "add --no-files, or name one unchanged file of the bucket");
     }
 
     const int written = cli_finish_output();

@@ -80,17 +80,17 @@ static void check_note(const struct backup_place *place, size_t mount_size, uint
     }
     format_time(get_u64(bytes), time);
     if (mount_size > place->mount_size) {
-        cli_error("warning: no disk is mounted at %.*s, so %s is not the directory that got the snapshot of %s; mount "
-                  "the disk, or delete %s if the backup has moved for good",
-                  (int)mount_size, place->path, place->path, time, note);
+        cli_warning("no disk is mounted at %.*s, so %s is not the directory that got the snapshot of %s; mount "
+                    "the disk, or delete %s if the backup has moved for good",
+                    (int)mount_size, place->path, place->path, time, note);
     } else if (mount_size < place->mount_size) {
-        cli_error("warning: a snapshot of %s was written to %s while no disk was mounted at %.*s, so the disk may hide "
-                  "it; unmount the disk, move that directory elsewhere to use it, and then delete %s",
-                  time, place->path, (int)place->mount_size, place->path, note);
+        cli_warning("a snapshot of %s was written to %s while no disk was mounted at %.*s, so the disk may hide "
+                    "it; unmount the disk, move that directory elsewhere to use it, and then delete %s",
+                    time, place->path, (int)place->mount_size, place->path, note);
     } else if (get_u64(bytes) > newest_ms) {
-        cli_error("warning: %s lacks the snapshot of %s that was last written there; it was removed, or is on another "
-                  "disk or beneath this one",
-                  place->path, time);
+        cli_warning("%s lacks the snapshot of %s that was last written there; it was removed, or is on another "
+                    "disk or beneath this one",
+                    place->path, time);
     }
 }
 
@@ -108,8 +108,8 @@ static void check_fstab(const struct backup_place *place) {
         const bool encloses = strncmp(place->path, entry->mnt_dir, size) == 0 && ends_component(place, size);
         const bool is_bind = hasmntopt(entry, "bind") || hasmntopt(entry, "rbind");
         if (encloses && size > place->mount_size && !is_bind) {
-            cli_error("warning: %s is not on the disk that /etc/fstab has for %s, which is not mounted", place->path,
-                      entry->mnt_dir);
+            cli_warning("%s is not on the disk that /etc/fstab has for %s, which is not mounted", place->path,
+                        entry->mnt_dir);
         }
     }
     (void)endmntent(table);

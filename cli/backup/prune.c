@@ -125,8 +125,8 @@ static void find_last_copy(void *ctx, const char *name, const struct saved_versi
     }
     if (verifier_check(&p->verifier, p->number, name, version, is_current)) {
         char plain[SHOAL_NAME_MAX + 1];
-        cli_error("note: snapshot %" PRIu64 " is kept, because it has the last good copy of %s", p->number,
-                  saved_keys_show_name(&p->verifier.keys, p->verifier.catalog, name, plain));
+        cli_note("snapshot %" PRIu64 " is kept, because it has the last good copy of %s", p->number,
+                 saved_keys_show_name(&p->verifier.keys, p->verifier.catalog, name, plain));
         p->has_last_copy = true;
     }
 }
@@ -214,9 +214,8 @@ int maintain_prune(struct archive *archive, uint64_t keep, uint64_t loss_stamp) 
     }
     progress_clear(&p.verifier.progress);
     if (p.held > 0) {
-        cli_error("note: the swarm may have lost data, so %" PRIu64
-                  " earlier snapshots are kept until 'shoal lost --accept'",
-                  p.held);
+        cli_note("the swarm may have lost data, so %" PRIu64 " earlier snapshots are kept until 'shoal lost --accept'",
+                 p.held);
     }
 
     int rc = saved_snapshots_trim(archive, kept);

@@ -323,9 +323,9 @@ static int save_version(struct file_saver *s, struct shoal *shoal, const struct 
     *out = DOWNLOAD_SAVED;
     progress_clear(&s->progress);
     if (reuse_version(s, sources, SOURCE_PREVIOUS, true, version, versions)) {
-        cli_error("warning: the swarm cannot read a version of %s, so the snapshot takes it from the previous one; "
-                  "'shoal restore BACKUP NAME' repairs it",
-                  show_name(s, listed, plain));
+        cli_warning("the swarm cannot read a version of %s, so the snapshot takes it from the previous one; "
+                    "'shoal restore BACKUP NAME' repairs it",
+                    show_name(s, listed, plain));
         return CLI_DONE;
     }
     record_append(versions, describe_lost(version));

@@ -137,9 +137,9 @@ static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
             CHECK(json_object_set(version, "extents", content.extents) == 0);
         }
     } else if (reuse_content(s, previous, true, version)) {
-        cli_error("warning: the swarm cannot read %s, so the snapshot takes it from the previous one; "
-                  "'shoal restore BACKUP NAME' repairs it",
-                  name);
+        cli_warning("the swarm cannot read %s, so the snapshot takes it from the previous one; "
+                    "'shoal restore BACKUP NAME' repairs it",
+                    name);
     } else {
         describe_lost(name, version);
     }
@@ -364,7 +364,7 @@ int save_tree(const struct save_context *params, const char *bucket) {
     } else {
         rc = save_fs_snapshot(params, bucket, taken.r.number);
         if (remove_fs_snapshot(&present, name) != CLI_DONE) {
-            cli_error("warning: the bucket %s keeps its snapshot %s until the next backup", bucket, name);
+            cli_warning("the bucket %s keeps its snapshot %s until the next backup", bucket, name);
         }
     }
     shoal_op_free(taken.op);

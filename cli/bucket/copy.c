@@ -120,17 +120,15 @@ void bucket_copy_review(const struct bucket_copy *copy, char out[BUCKET_WARNING_
 
     out[0] = '\0';
     if (list[0] != '\0') {
-        (void)snprintf(out, BUCKET_WARNING_SIZE, "warning: the target bucket %s lacks its source's %s%s%s; %s",
-                       to->name, list, others[0] != '\0' ? ", and has its own " : "", others,
-                       find_remedy(copy, rules_differ));
+        (void)snprintf(out, BUCKET_WARNING_SIZE, "the target bucket %s lacks its source's %s%s%s; %s", to->name, list,
+                       others[0] != '\0' ? ", and has its own " : "", others, find_remedy(copy, rules_differ));
     } else if (others[0] != '\0') {
-        (void)snprintf(out, BUCKET_WARNING_SIZE, "warning: the target bucket %s has its own %s; %s", to->name, others,
+        (void)snprintf(out, BUCKET_WARNING_SIZE, "the target bucket %s has its own %s; %s", to->name, others,
                        find_remedy(copy, true));
     } else if (may_lack_rules(copy)) {
-        (void)snprintf(
-            out, BUCKET_WARNING_SIZE,
-            "warning: the target bucket %s may lack its source's S3 rules; comparing them needs admin access",
-            to->name);
+        (void)snprintf(out, BUCKET_WARNING_SIZE,
+                       "the target bucket %s may lack its source's S3 rules; comparing them needs admin access",
+                       to->name);
     }
 }
 
@@ -219,8 +217,8 @@ static void print_changes(const struct bucket_copy *copy, const json_t *next, co
         const json_t *before = json_object_get(to->rules, *rule);
         const json_t *after = json_object_get(next, *rule);
         if ((before || after) && !json_equal(before, after)) {
-            cli_error("warning: this %s %s the S3 %s of the target bucket %s, which may change who has access", mood,
-                      name_change(before, after), *rule, to->name);
+            cli_warning("this %s %s the S3 %s of the target bucket %s, which may change who has access", mood,
+                        name_change(before, after), *rule, to->name);
             bucket_print_rule(stderr, "old", before);
             bucket_print_rule(stderr, "new", after);
         }

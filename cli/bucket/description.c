@@ -181,9 +181,9 @@ static int change_record(struct shoal *shoal, record_request *request, const cha
     if (status != SHOAL_ERR_VERSION || options.sse != SHOAL_SSE_DEFAULT) {
         return status;
     }
-    cli_error("warning: this swarm cannot record the default encryption of bucket %s; upgrade it, and run 'shoal "
-              "bucket set %s sse=default'",
-              name, name);
+    cli_warning("this swarm cannot record the default encryption of bucket %s; upgrade it, and run 'shoal "
+                "bucket set %s sse=default'",
+                name, name);
     options.sse = SHOAL_SSE_UNCHANGED;
     return shoal_finish(request(shoal, name, &options));
 }

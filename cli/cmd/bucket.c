@@ -452,17 +452,17 @@ static void print_coded_note(struct bucket_command *c) {
     const struct shoal_swarm *swarm;
     const bool has_status = shoal_status_result(op, &swarm) == 0;
     if (has_status && has_voting_witness(swarm)) {
-        cli_error("note: bucket %s has class=coded, but nothing will be coded while a witness votes", c->bucket);
+        cli_note("bucket %s has class=coded, but nothing will be coded while a witness votes", c->bucket);
     } else if (has_status && replicas_placed(swarm) < CODED_REPLICAS_MIN) {
-        cli_error("note: bucket %s has class=coded, but nothing will be coded until there are %d replicas, and the "
-                  "swarm keeps %" PRIu32 "; %s",
-                  c->bucket, CODED_REPLICAS_MIN, replicas_placed(swarm),
-                  swarm->replicas < CODED_REPLICAS_MIN ? "run 'shoal set swarm replicas=3' once it has 3 nodes"
-                                                       : "add nodes with 'shoal invite'");
+        cli_note("bucket %s has class=coded, but nothing will be coded until there are %d replicas, and the "
+                 "swarm keeps %" PRIu32 "; %s",
+                 c->bucket, CODED_REPLICAS_MIN, replicas_placed(swarm),
+                 swarm->replicas < CODED_REPLICAS_MIN ? "run 'shoal set swarm replicas=3' once it has 3 nodes"
+                                                      : "add nodes with 'shoal invite'");
     } else if (!has_status || replicas_placed(swarm) < TWO_PARITIES_REPLICAS) {
-        cli_error("note: bucket %s is coded. With 3 replicas, 'shoal rescue' needs 2 of the 3 disks for its files, and "
-                  "one lost disk plus one bad sector loses a chunk; see 'shoal bucket --help'",
-                  c->bucket);
+        cli_note("bucket %s is coded. With 3 replicas, 'shoal rescue' needs 2 of the 3 disks for its files, and "
+                 "one lost disk plus one bad sector loses a chunk; see 'shoal bucket --help'",
+                 c->bucket);
     }
     shoal_op_free(op);
 }
@@ -490,7 +490,7 @@ static void warn_of_settings(struct bucket_command *c, const struct shoal_bucket
         const char *value, *text = c->args->operands[i];
         const char *warning = bucket_setting_warning(&traits, setting_of(text, &value)->key);
         if (warning) {
-            cli_error("warning: bucket %s: %s %s", c->bucket, text, warning);
+            cli_warning("bucket %s: %s %s", c->bucket, text, warning);
         }
     }
 }

@@ -222,7 +222,7 @@ static void du_rename_s(struct cli_args *args) {
 static int du_execute(struct cli_args *args, struct du *du) {
     if (cli_parse(args, du) == CLI_STOP) {
         if (args->exit == CLI_DONE && args->argc > 2) {
-            cli_error("note: -h prints this help; sizes always have units, so use 'shoal du [-sh] FOLDER/'");
+            cli_note("-h prints this help; sizes always have units, so use 'shoal du [-sh] FOLDER/'");
         }
         return CLI_STOP;
     }
@@ -230,7 +230,7 @@ static int du_execute(struct cli_args *args, struct du *du) {
         return CLI_STOP;
     }
     if (args->swarm && !has_login(args->swarm)) {
-        cli_error("note: -s selects a login; for only the total, use 'shoal du -sh FOLDER/'");
+        cli_note("-s selects a login; for only the total, use 'shoal du -sh FOLDER/'");
     }
     if (cli_given(args, "total")) {
         return show_total(args, du);

@@ -167,7 +167,7 @@ static int job_key(struct job_command *j) {
     }
 
     if (created) {
-        cli_error("created the secret key %s; add its public line to the --trust file of each agent", path);
+        cli_log("created the secret key %s; add its public line to the --trust file of each agent", path);
     }
     trust_print_line(stdout, &key, comment);
     return cli_finish_output();
@@ -477,10 +477,10 @@ static int report_added(struct job_command *j, const struct shoal_submission *su
         (void)fflush(stdout);
     }
     if (j->job->obstacle) {
-        cli_error("warning: job %s cannot start until an agent fits: %s", j->name, j->job->obstacle);
+        cli_warning("job %s cannot start until an agent fits: %s", j->name, j->job->obstacle);
     }
     if (submission->guarded && !submission->rolls_back) {
-        cli_error("warning: this update cannot be rolled back, because the last good version has another key");
+        cli_warning("this update cannot be rolled back, because the last good version has another key");
     }
     if (cli_given(j->args.cli, "wait")) {
         return job_wait(j);

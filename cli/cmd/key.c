@@ -374,9 +374,9 @@ static int change_rights(const struct key_command *c) {
 static void warn_if_declared(const struct key_command *c) {
     const char *creator = json_string_value(json_object_get(c->creators, c->name));
     if (creator && strstr(creator, S3_KEY_DECLARER)) {
-        cli_error("warning: also delete the key %s from SHOAL_KEYS or SHOAL_ACCESS_KEY, or 'shoal serve' will "
-                  "create it again on an empty volume",
-                  c->name);
+        cli_warning("also delete the key %s from SHOAL_KEYS or SHOAL_ACCESS_KEY, or 'shoal serve' will "
+                    "create it again on an empty volume",
+                    c->name);
     }
 }
 
@@ -513,7 +513,7 @@ static int read_secret_key(struct cli_args *args, struct key_command *c) {
         return cli_refuse(args, "key import: %s", problem);
     }
     if (s3_key_secret_is_padded(c->secret_key.bytes)) {
-        cli_error("warning: " S3_PADDED_SECRET "; if that is a mistake, remove it and import again with --replace");
+        cli_warning(S3_PADDED_SECRET "; if that is a mistake, remove it and import again with --replace");
     }
     return CLI_END;
 }

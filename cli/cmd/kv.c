@@ -41,9 +41,9 @@ static void print_age(const struct kv *kv, struct shoal_op *op) {
         JSON_LINE(stderr, json_big_uint("revision", revision),
                   json_or_null(age_ms != SHOAL_AGE_UNKNOWN, json_uint("age_ms", age_ms)));
     } else if (age_ms == SHOAL_AGE_UNKNOWN) {
-        cli_error("as of revision %" PRIu64 "; the age of this state is unknown", revision);
+        cli_log("as of revision %" PRIu64 "; the age of this state is unknown", revision);
     } else {
-        cli_error("as of revision %" PRIu64 "; this state is at most %" PRIu64 " ms old", revision, age_ms);
+        cli_log("as of revision %" PRIu64 "; this state is at most %" PRIu64 " ms old", revision, age_ms);
     }
 }
 
@@ -188,8 +188,8 @@ static int kv_watch(struct kv *kv) {
     struct interrupt interrupt;
     int rc = 0;
     if (strncmp(kv->space, LOCK_SPACES, strlen(LOCK_SPACES)) == 0) {
-        cli_error("warning: the last holder of a lock removes its space, so this watch can miss a brief holder; use "
-                  "'shoal elect', whose space stays");
+        cli_warning("the last holder of a lock removes its space, so this watch can miss a brief holder; use "
+                    "'shoal elect', whose space stays");
     }
     interrupt_open(&interrupt);
     (void)shoal_set_interrupt(kv->shoal, interrupt.fd);

@@ -45,9 +45,9 @@ static void print_rows(struct shoal *shoal, const struct lost_rows *rows, bool j
     saved_keys_release(&keys);
 
     if (has_removed_inode) {
-        cli_error("note: an old BUCKET/(inode N) is a file that was removed or replaced, and needs no command. Once no "
-                  "mount has it open, it goes away a few minutes after 'shoal rm --now', or else after the bucket's "
-                  "keep time");
+        cli_note("an old BUCKET/(inode N) is a file that was removed or replaced, and needs no command. Once no "
+                 "mount has it open, it goes away a few minutes after 'shoal rm --now', or else after the bucket's "
+                 "keep time");
     }
 }
 
@@ -81,9 +81,9 @@ static int accept_losses(struct shoal *shoal, enum loss_style style) {
         return found;
     }
     TRY(cli_finish(shoal_losses_accept(shoal)));
-    cli_error("note: %s", found == CLI_DONE
-                              ? "no loss was pending"
-                              : "the loss is accepted; nodes, mirrors and backups may now delete its remaining copies");
+    cli_note("%s", found == CLI_DONE
+                       ? "no loss was pending"
+                       : "the loss is accepted; nodes, mirrors and backups may now delete its remaining copies");
     return CLI_DONE;
 }
 

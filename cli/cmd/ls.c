@@ -164,7 +164,7 @@ static int ls_operand(struct ls *ls, struct cli_args *args, int operand) {
             return cli_refuse(args, "ls: --versions and --at need a bucket: give BUCKET/");
         }
         if (cli_given(args, "recursive")) {
-            cli_error("note: / lists only the buckets, also with -r; for their files, use 'shoal ls -r BUCKET/...'");
+            cli_note("/ lists only the buckets, also with -r; for their files, use 'shoal ls -r BUCKET/...'");
         }
         ls->listing.options.folders = true;
         return ls_buckets(ls, args);
@@ -212,7 +212,7 @@ static void ls_rename_h(struct cli_args *args) {
 static void ls_explain_r(const struct ls *ls, const struct cli_args *args) {
     for (int i = 1; i < args->argc && ls->order != LS_BY_NAME && !ls->reverse; i++) {
         if (is_cluster(args->argv[i], 'r')) {
-            cli_error("note: -r lists recursively, like -R; --reverse reverses the order");
+            cli_note("-r lists recursively, like -R; --reverse reverses the order");
             return;
         }
     }

@@ -179,9 +179,9 @@ static void warn_of_plain_text(const struct mount_params *params) {
     char folder[SHOAL_BUCKET_MAX + 2];
     (void)snprintf(folder, sizeof(folder), "%s/", params->bucket);
     if (bucket_sse_is_default(params->shoal, folder)) {
-        cli_error("warning: bucket %s encrypts by default, but a mount stores plain text, and cannot read its "
-                  "encrypted files",
-                  params->bucket);
+        cli_warning("bucket %s encrypts by default, but a mount stores plain text, and cannot read its "
+                    "encrypted files",
+                    params->bucket);
     }
 }
 
@@ -189,8 +189,8 @@ static void warn_of_plain_text(const struct mount_params *params) {
 static void choose_reader_locks(struct mount_params *params) {
     params->is_reader = shoal_nodes_check_puts(params->shoal);
     if (!params->is_reader) {
-        cli_error("warning: the locks of this read-only mount hold only on this machine; mount it again after the "
-                  "swarm's upgrade is finalized");
+        cli_warning("the locks of this read-only mount hold only on this machine; mount it again after the "
+                    "swarm's upgrade is finalized");
     }
 }
 

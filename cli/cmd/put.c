@@ -393,11 +393,11 @@ static bool put_leaves_out(struct put *p, const char *path, const struct stat *s
         return true;
     }
     if (!S_ISREG(st->st_mode) && !S_ISLNK(st->st_mode)) {
-        cli_error("%s: not a regular file, directory or symbolic link: left out", path);
+        cli_log("%s: not a regular file, directory or symbolic link: left out", path);
         return true;
     }
     if (S_ISREG(st->st_mode) && secret_file_named(path, (uint64_t)st->st_size)) {
-        cli_error("%s: " SECRET_FILE_NOTICE, path);
+        cli_log("%s: " SECRET_FILE_NOTICE, path);
         return true;
     }
     return false;
@@ -542,8 +542,8 @@ static void put_warn_of_missing_slash(const struct cli_args *args, const struct 
         return;
     }
     (void)snprintf(inside, sizeof(inside), "%s/%s", p->name, sys_base_name(source));
-    cli_error("warning: %s has no final slash, so it names the file; to move that into a bucket: %s", p->name,
-              SHELL_COMMAND(args, "mv --if-absent", p->name, inside));
+    cli_warning("%s has no final slash, so it names the file; to move that into a bucket: %s", p->name,
+                SHELL_COMMAND(args, "mv --if-absent", p->name, inside));
 }
 
 static void put_warn_of_surprise(const struct cli_args *args, const struct put *p) {

@@ -43,7 +43,7 @@ static void warn_of_danger(const struct shoal_swarm *swarm, uint32_t removed, bo
         if (force && danger) {
             cli_error("node %u: %s; keep its directory, and follow 'shoal status'", removed, danger);
         } else if (idling) {
-            cli_error("warning: %s; add one now with 'shoal invite'", idling);
+            cli_warning("%s; add one now with 'shoal invite'", idling);
         }
     }
 }

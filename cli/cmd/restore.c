@@ -120,9 +120,8 @@ static void note_jobs_of_pool(struct shoal *shoal, const char *pool) {
     }
     for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
         if (!job_state_is_final(job->state)) {
-            cli_error(
-                "note: job %s in pool %s will not run until you submit it again; 'shoal job show' has its options",
-                job->spec->name, pool);
+            cli_note("job %s in pool %s will not run until you submit it again; 'shoal job show' has its options",
+                     job->spec->name, pool);
         }
     }
     shoal_op_free(view);
@@ -173,7 +172,7 @@ static int restore_all(struct opened_snapshot *s, const struct restore_options *
     TRY(print_result(&s->params, &totals, &result, skipped, o->json));
     note_jobs(&s->params);
     if (catalog_has_space(&s->catalog, S3_CONFIG_SPACE)) {
-        cli_error("note: S3 keys and bucket policies are as in the backup; check them with 'shoal key review'");
+        cli_note("S3 keys and bucket policies are as in the backup; check them with 'shoal key review'");
     }
     return skipped + lost > 0 ? CLI_DEGRADED : CLI_DONE;
 }
@@ -276,9 +275,9 @@ static void warn_if_encrypted(struct catalog *catalog, const struct saved_keys *
     char *key = catalog_key("bucket", bucket, NULL);
     json_t *value = catalog_get_value(catalog, key);
     if (catalog_get_key_id(value, &(struct shoal_key_id){0}) && !saved_keys_find(keys, folder)) {
-        cli_error("warning: bucket %s is encrypted, and without its key this machine sees only the ciphertext of its "
-                  "names and files; save the recovery key as %s.key in $SHOAL_BUCKET_KEYS, with mode 600",
-                  bucket, bucket);
+        cli_warning("bucket %s is encrypted, and without its key this machine sees only the ciphertext of its "
+                    "names and files; save the recovery key as %s.key in $SHOAL_BUCKET_KEYS, with mode 600",
+                    bucket, bucket);
     }
     json_decref(value);
     free(key);
@@ -404,8 +403,8 @@ static void note_merge(const struct restore_options *o) {
     for (size_t i = 0; !o->json && !o->dry_run && i < o->selection.count; i++) {
         const char *slash = strchr(names_without_scheme(o->selection.names[i]), '/');
         if (!slash || slash[1] == '\0') {
-            cli_error("note: a restore by name adds no old versions, spaces, S3 keys or denials of keys; "
-                      "'shoal restore --merge' does, and keeps both sides of a conflict");
+            cli_note("a restore by name adds no old versions, spaces, S3 keys or denials of keys; "
+                     "'shoal restore --merge' does, and keeps both sides of a conflict");
             return;
         }
     }

@@ -25,7 +25,7 @@ static void rm_warn_of_folders(struct cli_args *args) {
             continue;
         }
         if (names_exist(args, folder)) {
-            cli_error("warning: rm %s: the files in this folder were not removed: use 'shoal rm -r'", folder);
+            cli_warning("rm %s: the files in this folder were not removed: use 'shoal rm -r'", folder);
         }
     }
 }

@@ -23,6 +23,7 @@
 #include "crypto/errors.h"
 
 #define NAME_RANDOM_BYTES 6
+#define NEEDS_TEMPLATE "%.*s} is replaced only with --template"
 #define AS_ARGUMENT "pass it as an argument: sh -c '... \"$1\" ...' sh {}"
 
 struct run_command {
@@ -75,14 +76,18 @@ static int check_placeholders(struct submit_args *args) {
         return cli_refuse(args->cli, "run: {} is inside a shell script, where an item would run as code; " AS_ARGUMENT);
     }
     if (found && found[1] != '}' && !args->parsed.is_template) {
-        cli_error("run: %s%.*s} is replaced only with --template", has_item ? "warning: " : "",
-                  (int)strcspn(found, "}"), found);
-        args->cli->exit = has_item ? CLI_DONE : CLI_USAGE;
-        return has_item ? CLI_END : CLI_STOP;
+        const int size = (int)strcspn(found, "}");
+        if (has_item) {
+            cli_warning_for("run", NEEDS_TEMPLATE, size, found);
+            return CLI_END;
+        }
+        cli_error("run: " NEEDS_TEMPLATE, size, found);
+        args->cli->exit = CLI_USAGE;
+        return CLI_STOP;
     }
 
     if (!found && !has_item && !any_contains(spec->command, "SHOAL_ITEM")) {
-        cli_error("run: warning: the command has no {}, so it gets each item only in $SHOAL_ITEM");
+        cli_warning_for("run", "the command has no {}, so it gets each item only in $SHOAL_ITEM");
     }
     return CLI_END;
 }
@@ -107,10 +112,10 @@ static int check_items(struct submit_args *args, const struct task_list *list) {
                                   item->line, command[i]);
             }
             if (risk == TASK_MAY_BE_CODE && !has_warned) {
-                cli_error(
-                    "run: warning: line %zu of the list puts special characters into '%.60s'; if that is code, make "
-                    "{} an argument of its own, or use $SHOAL_ITEM",
-                    item->line, command[i]);
+                cli_warning_for("run",
+                                "line %zu of the list puts special characters into '%.60s'; if that is code, make "
+                                "{} an argument of its own, or use $SHOAL_ITEM",
+                                item->line, command[i]);
                 has_warned = true;
             }
         }
@@ -238,7 +243,7 @@ static int detach(struct run_command *r, const struct shoal_submission *submissi
         return CLI_FAILED;
     }
     if (!nonce && !r->no_stdin && !r->list_path && run_stdin_has_data()) {
-        cli_error("run: warning: a detached job gets no standard input; pass it with --stdin, or confirm with -n");
+        cli_warning_for("run", "a detached job gets no standard input; pass it with --stdin, or confirm with -n");
     }
     return cli_finish_output();
 }
@@ -308,14 +313,14 @@ static int execute(struct run_command *r) {
         return CLI_FAILED;
     }
     if (r->list_path && r->list.count == 0) {
-        cli_error("run: warning: the list %s is empty, so nothing was run", r->list_path);
+        cli_warning_for("run", "the list %s is empty, so nothing was run", r->list_path);
         return CLI_DONE;
     }
     if (r->log_path && !item_log_open(&r->log, r->log_path, r->resumes, &r->list)) {
         return CLI_FAILED;
     }
     if (r->list_path && r->list.count == 0) {
-        cli_error("run: every item has succeeded before, so nothing was run");
+        cli_log("run: every item has succeeded before, so nothing was run");
         return CLI_DONE;
     }
 

@@ -145,7 +145,7 @@ static void fit_descriptors(struct s3_command *c) {
     usable = (usable - further_threads * THREAD_DESCRIPTORS) / servers;
     if (usable < http->connections_max) {
         http->connections_max = (unsigned)usable;
-        cli_error("the limit of open files allows only %u connections; raise it with 'ulimit -n'", (unsigned)usable);
+        cli_log("the limit of open files allows only %u connections; raise it with 'ulimit -n'", (unsigned)usable);
     }
 }
 
@@ -196,7 +196,7 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
     }
 
     c->gateway.http.access_log = log;
-    c->gateway.http.log = cli_error;
+    c->gateway.http.log = cli_log;
     fit_descriptors(c);
     int exit_code = cli_await_swarm(args, &shoal);
     if (shoal && lacks_admin_access(shoal)) {

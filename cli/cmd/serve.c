@@ -58,7 +58,7 @@ static bool is_on(const char *address) {
 static bool is_requested(const char *address, const struct serve_command_line *line) {
     const char *name = line->command->name;
     if (!is_on(address) && serve_has_options(line)) {
-        cli_error("serve: warning: ignoring the options of 'shoal %s', which is off; set --%s-listen", name, name);
+        cli_warning_for("serve", "ignoring the options of 'shoal %s', which is off; set --%s-listen", name, name);
     }
     return is_on(address);
 }

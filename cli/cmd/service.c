@@ -70,8 +70,8 @@ static int read_instances(struct service_command *s) {
         }
     }
     if (rc == SHOAL_DONE && s->stale) {
-        cli_error("service %s: no quorum is reachable; using this node's copy of the list, which may be stale",
-                  s->given.name);
+        cli_log("service %s: no quorum is reachable; using this node's copy of the list, which may be stale",
+                s->given.name);
     }
     return cli_report(op, rc);
 }
@@ -228,8 +228,8 @@ static void keep_candidates(struct service_command *s) {
         }
     }
     if (uses_lost && count > 0) {
-        cli_error("service %s: %" PRIu32 " of %" PRIu32 " instances are lost; using the last known list", s->given.name,
-                  lost, tagged);
+        cli_log("service %s: %" PRIu32 " of %" PRIu32 " instances are lost; using the last known list", s->given.name,
+                lost, tagged);
     }
     s->count = count;
 }

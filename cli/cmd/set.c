@@ -89,8 +89,8 @@ static void warn_of_one_copy(struct shoal *shoal, uint32_t changed, const char *
         }
     }
     if (swarm->replicas > 1 && witnesses > 0 && data_nodes == 1) {
-        cli_error("warning: each file will have only one copy, because all nodes but one are witnesses; add a steady "
-                  "node, or run 'shoal set NODE role=steady'");
+        cli_warning("each file will have only one copy, because all nodes but one are witnesses; add a steady "
+                    "node, or run 'shoal set NODE role=steady'");
     }
 }
 

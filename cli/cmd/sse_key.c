@@ -176,8 +176,8 @@ static int rewrap(const struct cli_args *args, struct sse_key_command *c) {
     printf("%" PRIu64 " rewrapped with %s, %" PRIu64 " had that key, %" PRIu64 " keep another\n", pass.rewrapped,
            c->keys.at[c->keys.current].name, pass.current, pass.left);
     if (pass.rewrapped > 0) {
-        cli_error("note: a file that was moved meanwhile may keep its old key; before you delete that key, repeat this "
-                  "command until it reports 0 rewrapped");
+        cli_note("a file that was moved meanwhile may keep its old key; before you delete that key, repeat this "
+                 "command until it reports 0 rewrapped");
     }
     if (pass.exit_code == CLI_DONE && pass.left > 0) {
         return CLI_FAILED;

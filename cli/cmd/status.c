@@ -208,7 +208,7 @@ static int status_watch(struct status_run *s) {
 static void warn_of_held_files(const char *dir) {
     char warning[SYSTEM_UNITS_SIZE];
     if (system_services_explain_held(dir, warning, sizeof(warning))) {
-        cli_error("%s", warning);
+        cli_warning("%s", warning);
     }
 }
 

@@ -448,8 +448,8 @@ static int run(struct txn_command *t) {
     }
 done:
     if (t->truncated) {
-        cli_error("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",
-                  SHOAL_TXN_READ_MAX / 1024);
+        cli_log("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",
+                SHOAL_TXN_READ_MAX / 1024);
     }
     shoal_close(shoal);
     return exit_code;

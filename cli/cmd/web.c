@@ -40,7 +40,7 @@ static int serve(struct web_command *c, struct shoal *shoal) {
         return CLI_FAILED;
     }
     c->server.http.access_log = log;
-    c->server.http.log = cli_error;
+    c->server.http.log = cli_log;
 
     const int exit_code = web_server_run(shoal, &c->server);
     if (log && log != stdout && fclose(log) != 0) {

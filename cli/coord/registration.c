@@ -174,8 +174,8 @@ static void print_changes(struct registration *r, const struct shoal_registratio
         registration_print_state(r->params, r->printed);
     }
     if (state->unreachable && !r->unreachable) {
-        cli_error("service %s %s: the node is unreachable; waiting for it to return", r->params->name,
-                  r->params->address);
+        cli_log("service %s %s: the node is unreachable; waiting for it to return", r->params->name,
+                r->params->address);
     }
     r->unreachable = state->unreachable;
 }
@@ -276,6 +276,21 @@ static void undo_record(const struct registration *r) {
     service_record_forget(r->params->dir, &r->record);
 }
 
+static void warn_of_reboot(struct registration *r, bool restorable) {
+    const struct registration_params *params = r->params;
+    char subject[sizeof("service ") + SHOAL_KEY_MAX];
+    (void)snprintf(subject, sizeof(subject), "service %s", params->name);
+    if (!params->foreground && !is_local(r)) {
+        cli_warning_for(subject, "this machine has no node to restore the instance after a reboot; run "
+                                 "--foreground in a service manager");
+    } else if (!restorable) {
+        cli_warning_for(subject,
+                        "the check cannot be saved in %s, so the instance will not return after a reboot; "
+                        "register it as the node's user, or run --foreground in a service manager",
+                        params->dir);
+    }
+}
+
 static int list_and_keep(struct registration *r, bool restorable) {
     const struct registration_params *params = r->params;
     const struct shoal_registration *state;
@@ -286,16 +301,7 @@ static int list_and_keep(struct registration *r, bool restorable) {
     }
 
     print_changes(r, state);
-    if (!params->foreground && !is_local(r)) {
-        cli_error("service %s: warning: this machine has no node to restore the instance after a reboot; run "
-                  "--foreground in a service manager",
-                  params->name);
-    } else if (!restorable) {
-        cli_error(
-            "service %s: warning: the check cannot be saved in %s, so the instance will not return after a reboot; "
-            "register it as the node's user, or run --foreground in a service manager",
-            params->name, params->dir);
-    }
+    warn_of_reboot(r, restorable);
     if (params->foreground) {
         return keep_until_end(r);
     }
@@ -384,6 +390,6 @@ void registration_restore_later(const char *dir) {
         _exit(child < 0 ? EXIT_FAILURE : EXIT_SUCCESS);
     }
     if (child < 0 || (waitpid(child, &status, 0) == child && status != 0)) {
-        cli_error("warning: cannot start the process that restores service registrations; check the process limit");
+        cli_warning("cannot start the process that restores service registrations; check the process limit");
     }
 }

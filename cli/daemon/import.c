@@ -77,7 +77,7 @@ static int find_node(struct import_command *c) {
     shoal_close(shoal);
     c->has_node = rc == 0;
     if (rc == ERR_UNREACHABLE && c->options.dry_run) {
-        cli_error("import: no node is running in %s, so this dry run cannot check for existing names", c->args->dir);
+        cli_log("import: no node is running in %s, so this dry run cannot check for existing names", c->args->dir);
         return CLI_DONE;
     }
     return cli_report_last(rc);
@@ -86,7 +86,7 @@ static int find_node(struct import_command *c) {
 static void corruption_found(void *ctx, const char *message) {
     struct import_command *c = ctx;
     progress_clear(&c->progress);
-    cli_error("warning: %s", message);
+    cli_warning("%s", message);
 }
 
 static int open_swarm(struct import_command *c) {

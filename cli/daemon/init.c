@@ -199,7 +199,7 @@ static int print_result(const struct init *init) {
     hex_encode(init->identity.public_key, IDENTITY_PUBLIC_SIZE, id);
     hex_encode(init->swarm, FOUND_SWARM_SIZE, swarm);
     if (sys_preview_name()) {
-        cli_error("warning: " PREVIEW_WARNING "; keep a backup, or found the swarm on Linux", sys_preview_name());
+        cli_warning(PREVIEW_WARNING "; keep a backup, or found the swarm on Linux", sys_preview_name());
     }
     if (init->json) {
         JSON_LINE(stdout, json_text("swarm", swarm), json_uint("node", 1), json_text("id", id),

@@ -515,7 +515,7 @@ static void warn_of_replacement(const struct setup *s) {
     }
     const bool is_known = member_read(&args, shoal, &(const struct cli_member){0}, &reading) == CLI_DONE;
     if (is_known && (reading.swarm->replicas == 1 || reading.swarm->health == SHOAL_UNAVAILABLE)) {
-        cli_error("warning: the running nodes cannot supply all data: if the old disk still works, mount it instead");
+        cli_warning("the running nodes cannot supply all data: if the old disk still works, mount it instead");
     }
     shoal_close(shoal);
 }
@@ -693,10 +693,10 @@ static void compare_swarm(void *ctx, const struct system_service *service) {
     if (used->has_warned || !read_swarm(service->dir, swarm) || strcmp(swarm, used->swarm) == 0) {
         return;
     }
-    cli_error("warning: this machine has nodes of two swarms: commands and gateways without -d use swarm %s in %s, "
-              "but service %s belongs to swarm %s. If one was founded by mistake, follow \"Merge two histories\" in "
-              "rescue-second-swarm.md",
-              used->swarm, used->dir, service->unit, swarm);
+    cli_warning("this machine has nodes of two swarms: commands and gateways without -d use swarm %s in %s, "
+                "but service %s belongs to swarm %s. If one was founded by mistake, follow \"Merge two histories\" in "
+                "rescue-second-swarm.md",
+                used->swarm, used->dir, service->unit, swarm);
     used->has_warned = true;
 }
 

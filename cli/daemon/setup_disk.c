@@ -97,9 +97,9 @@ static bool check_own_space(const struct setup_disk *disks, size_t count, const 
     }
     const bool had_node = is_replaced || has_files(disks[count].data) || has_files(disks[count].chunks);
     if (had_node || disks[count].storage.has_quota) {
-        cli_error("warning: --disk %s is on the same file system or pool as the disk %s, so their nodes "
-                  "fail together",
-                  mount_point, other);
+        cli_warning("--disk %s is on the same file system or pool as the disk %s, so their nodes "
+                    "fail together",
+                    mount_point, other);
         return true;
     }
     cli_error("--disk %s: it is on the same file system or pool as the disk %s, so it adds neither space nor safety; "

@@ -70,7 +70,7 @@ static void print_table(struct shoal_op *view) {
     (void)fflush(stdout);
     for (size_t i = 0; shoal_pool_agent(view, NULL, i, &agent) == 0; i++) {
         if (agent->fault) {
-            cli_error("agent %s takes no tasks: %s", agent->name, agent->fault);
+            cli_log("agent %s takes no tasks: %s", agent->name, agent->fault);
         }
     }
 }

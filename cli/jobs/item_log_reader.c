@@ -124,7 +124,7 @@ static bool take_line(struct log_reading *r, char *line, bool has_newline, bool 
     }
     *ret_is_torn = kind == LINE_INVALID && !has_newline;
     if (*ret_is_torn) {
-        cli_error("run: warning: %s, line %zu: dropping an incomplete line; its item runs again", r->path, r->line);
+        cli_warning_for("run", "%s, line %zu: dropping an incomplete line; its item runs again", r->path, r->line);
         return true;
     }
     if (kind == LINE_INVALID) {
@@ -199,9 +199,10 @@ static bool take_lines(struct log_reading *r, const struct text *text, size_t *r
     }
 
     if (r->unlisted > 0) {
-        cli_error("run: warning: %s, line %zu: this successful item is not in the list (%zu in all); an item whose "
-                  "text has changed runs again",
-                  r->path, r->first_unlisted_line, r->unlisted);
+        cli_warning_for("run",
+                        "%s, line %zu: this successful item is not in the list (%zu in all); an item whose "
+                        "text has changed runs again",
+                        r->path, r->first_unlisted_line, r->unlisted);
     }
     return true;
 }

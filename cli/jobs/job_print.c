@@ -164,13 +164,13 @@ bool job_print_obstacles(struct shoal_op *view, const char *name) {
     }
 
     if (count == 0) {
-        cli_error("job %s is waiting: the pool has no agent; start one with 'shoal agent'", name);
+        cli_log("job %s is waiting: the pool has no agent; start one with 'shoal agent'", name);
     }
     for (size_t i = 0; i < OBSTACLES_SHOWN && shoal_pool_agent(view, name, i, &agent) == 0; i++) {
-        cli_error("job %s is waiting: agent %s: %s", name, agent->name, agent->reason);
+        cli_log("job %s is waiting: agent %s: %s", name, agent->name, agent->reason);
     }
     if (count > OBSTACLES_SHOWN) {
-        cli_error("'shoal job show %s' lists the reasons of all %zu agents", name, count);
+        cli_log("'shoal job show %s' lists the reasons of all %zu agents", name, count);
     }
     return true;
 }

@@ -135,8 +135,8 @@ void kept_inputs_store(const struct kept_inputs *k, struct shoal *shoal, const s
             rc = keep_input(k, shoal, escaped, submission->files, &spec->pins[count], error);
         }
         if (rc != 0) {
-            cli_error("warning: cannot keep a copy of the input %s: %s; add the job again when that input changes",
-                      name, error);
+            cli_warning("cannot keep a copy of the input %s: %s; add the job again when that input changes", name,
+                        error);
         }
     }
 
@@ -154,9 +154,9 @@ void kept_inputs_warn_if_left(struct shoal *shoal, const struct shoal_job_info *
     }
     struct shoal_op *op = shoal_whoami(shoal);
     if (shoal_whoami_result(op, &client) == 0 && client->prefix_count > 0) {
-        cli_error("warning: a client with prefixes cannot list all copies of the job's inputs, so some may remain; an "
-                  "admin removes them with 'shoal rm -r --now %s'",
-                  job->files);
+        cli_warning("a client with prefixes cannot list all copies of the job's inputs, so some may remain; an "
+                    "admin removes them with 'shoal rm -r --now %s'",
+                    job->files);
     }
     shoal_op_free(op);
 }

@@ -56,9 +56,9 @@ static void report_failure(const struct run_monitor *m, const struct shoal_task_
         cli_error("%s was lost%s%s: %s; it may have run, and is not started again without --tries", subject, on,
                   task->agent, result);
     } else if (task->state == SHOAL_STATE_PENDING) {
-        cli_error("%s ended%s%s: %s; it will start again", subject, on, task->agent, result);
+        cli_log("%s ended%s%s: %s; it will start again", subject, on, task->agent, result);
     } else if (task->state == SHOAL_STATE_RUNNING) {
-        cli_error("%s has started again%s%s, after: %s", subject, on, task->agent, result);
+        cli_log("%s has started again%s%s, after: %s", subject, on, task->agent, result);
     } else {
         cli_error("%s failed%s%s: %s", subject, on, task->agent, result);
     }
@@ -170,9 +170,9 @@ static void explain_targets(struct run_monitor *m, const struct shoal_job_info *
         }
         const bool is_left_out = agent->drain != SHOAL_DRAIN_NONE && agent->is_selected;
         if (!task && !m->has_targets && is_left_out) {
-            cli_error("warning: agent %s is draining, so the command does not run there", agent->name);
+            cli_warning("agent %s is draining, so the command does not run there", agent->name);
         } else if (task && is_late && task->state == SHOAL_STATE_PENDING && !m->reports[task->task].explained) {
-            cli_error("job %s is waiting: agent %s: %s", m->name, agent->name, agent->reason);
+            cli_log("job %s is waiting: agent %s: %s", m->name, agent->name, agent->reason);
             m->reports[task->task].explained = true;
         }
     }

@@ -121,7 +121,7 @@ bool system_services_explain_held(const char *except_dir, char *out, size_t size
     struct held_list list = {.except_dir = except_dir};
     visit_services(holds_deleted_files, add_held, &list);
     (void)snprintf(out, size,
-                   "warning: do not restart this machine or its other nodes, which may hold the last copy of deleted "
+                   "do not restart this machine or its other nodes, which may hold the last copy of deleted "
                    "files. Follow 'shoal status -d DIR' for each of:%s",
                    list.dirs);
     return list.dirs[0] != '\0';

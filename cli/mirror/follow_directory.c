@@ -76,8 +76,8 @@ static void note_failure(struct directory_follower *f, int error) {
         return;
     }
     if (!f->has_warned) {
-        cli_error("sync: cannot watch all of %s, so it is compared every minute: %s", f->mirror->source->root,
-                  error == ENOSPC ? "raise the sysctl fs.inotify.max_user_watches" : strerror(error));
+        cli_log("sync: cannot watch all of %s, so it is compared every minute: %s", f->mirror->source->root,
+                error == ENOSPC ? "raise the sysctl fs.inotify.max_user_watches" : strerror(error));
     }
     f->has_warned = f->lacks_watches = true;
 }

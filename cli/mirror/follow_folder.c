@@ -49,7 +49,7 @@ static void read_changes(struct folder_follower *f) {
         mirror_confirm(f->mirror, sent_ms);
     }
     if (rc == 0 && f->status != 0) {
-        cli_error("sync: watching %s again", folder);
+        cli_log("sync: watching %s again", folder);
     } else if (rc != f->status && !f->mirror->is_halted && !interrupt_came(f->mirror->stop_fd)) {
         cli_error("sync: cannot watch %s: %s", folder, shoal_op_error(op));
     }

@@ -29,9 +29,9 @@ static void save_hold(struct deletion_hold *hold) {
     CHECK(hold->is_enabled);
     hold->is_active = true;
     if (!hold->is_dry_run && !file_set_save(&hold->covered, hold->file)) {
-        cli_error("warning: cannot remember the held deletions in $XDG_STATE_HOME: %s; do not run this command again "
-                  "before all files have returned",
-                  strerror(errno));
+        cli_warning("cannot remember the held deletions in $XDG_STATE_HOME: %s; do not run this command again "
+                    "before all files have returned",
+                    strerror(errno));
     }
 }
 
@@ -271,7 +271,7 @@ static void update_cover(struct deletion_hold *hold, const struct transfer *t) {
         keep_only_missing(hold, t);
     }
     if (!hold->is_active) {
-        cli_error("sync: deletions in %s are no longer held back", t->to);
+        cli_log("sync: deletions in %s are no longer held back", t->to);
     }
 }
 

@@ -44,13 +44,12 @@ static void defer_if_busy(struct mirror *mirror, const struct transfer *t, struc
         return;
     }
     if (change.writer == WRITER_UNKNOWN) {
-        cli_error(
-            "sync: %s/%s has shrunk and may still be open, so its copy stays until it is closed, or unchanged for "
-            "at least %d minutes; if it is complete, run 'touch' on it",
-            t->from, entry->path, PACING_IDLE_MINUTES);
+        cli_log("sync: %s/%s has shrunk and may still be open, so its copy stays until it is closed, or unchanged for "
+                "at least %d minutes; if it is complete, run 'touch' on it",
+                t->from, entry->path, PACING_IDLE_MINUTES);
     } else {
-        cli_error("sync: %s/%s has shrunk and is still open, so its copy stays until it is closed, or for %d hours",
-                  t->from, entry->path, PACING_CLOSE_WAIT_HOURS);
+        cli_log("sync: %s/%s has shrunk and is still open, so its copy stays until it is closed, or for %d hours",
+                t->from, entry->path, PACING_CLOSE_WAIT_HOURS);
     }
 }
 

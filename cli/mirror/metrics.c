@@ -39,7 +39,7 @@ bool mirror_metrics_open(struct mirror *mirror, const char *address) {
         cli_error("sync: --metrics-listen: %s", error);
         return false;
     }
-    cli_error("sync: metrics are at http://%s" METRICS_SERVER_PATH, metrics_server_address(mirror->metrics));
+    cli_log("sync: metrics are at http://%s" METRICS_SERVER_PATH, metrics_server_address(mirror->metrics));
     return true;
 }
 

@@ -131,7 +131,7 @@ static int sync_pass(struct mirror *mirror, struct tree_pass *pass) {
     mirror_disks_add_root(mirror);
     if (exit_code == CLI_DONE && !mirror->has_succeeded &&
         pass->counts.copied + pass->counts.unchanged + pass->counts.skipped == 0) {
-        cli_error("warning: %s has no files to copy yet", mirror->source->root);
+        cli_warning("%s has no files to copy yet", mirror->source->root);
     }
     mirror->has_succeeded |= exit_code == CLI_DONE;
     return exit_code;

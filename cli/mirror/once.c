@@ -39,9 +39,9 @@ static void plan_applied(void *ctx, const struct transfer *t) {
 
 static void warn_of_losses(const struct transfer *t) {
     if (plan_may_delete(&t->plan, true) && hold_is_due(t)) {
-        cli_error("warning: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, and --delete removes them; "
-                  "--hold keeps the files after such a loss, and --no-hold omits this warning",
-                  t->from, t->plan.losses, hold_count_files(t), t->to);
+        cli_warning("%s lacks %" PRIu64 " of the %" PRIu64 " files in %s, and --delete removes them; "
+                    "--hold keeps the files after such a loss, and --no-hold omits this warning",
+                    t->from, t->plan.losses, hold_count_files(t), t->to);
     }
 }
 
@@ -55,9 +55,9 @@ static void warn_of_other_swarm(const struct loss_guard *guard, const struct tra
         return;
     }
     if (is_known && t->plan.losses > 0) {
-        cli_error("warning: %s is in another swarm than in the last run, and --delete removes the %" PRIu64
-                  " files of %s that it lacks",
-                  t->from, t->plan.losses, t->to);
+        cli_warning("%s is in another swarm than in the last run, and --delete removes the %" PRIu64
+                    " files of %s that it lacks",
+                    t->from, t->plan.losses, t->to);
     }
     if (!t->options->dry_run) {
         (void)state_write(file, &guard->swarm, sizeof(guard->swarm));

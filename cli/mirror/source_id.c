@@ -89,9 +89,9 @@ static void remember(struct mirror_source_id *known) {
         const char *cause = has_file ? strerror(errno) : "neither it nor $HOME is an absolute path";
         char text[ID_TEXT_SIZE];
         hex_encode(known->id.bytes, sizeof(known->id.bytes), text);
-        cli_error("warning: cannot remember the source's swarm in %s: %s; a restart after a rescue could delete the "
-                  "only copy of lost files, so add --source-id %s",
-                  has_file ? known->file : "$XDG_STATE_HOME", cause, text);
+        cli_warning("cannot remember the source's swarm in %s: %s; a restart after a rescue could delete the "
+                    "only copy of lost files, so add --source-id %s",
+                    has_file ? known->file : "$XDG_STATE_HOME", cause, text);
     }
     known->state = SOURCE_ID_SETTLED;
 }

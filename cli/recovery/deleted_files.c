@@ -255,7 +255,7 @@ static int report_result(const char *result, const char *dir, const char *path, 
     }
     char others[SYSTEM_UNITS_SIZE];
     if (system_services_explain_held(dir, others, sizeof(others))) {
-        cli_error("%s", others);
+        cli_warning("%s", others);
     }
     return cli_finish_output();
 }

@@ -192,11 +192,11 @@ static void print_lines(const struct loss_lines *lines, enum loss_style style) {
     } else if (style == LOSS_AS_TEXT) {
         print_text(stdout, lines->items, lines->count);
     } else if (lines->count > 0) {
-        cli_error("note: the swarm has recorded that it may have lost files or keys:");
+        cli_note("the swarm has recorded that it may have lost files or keys:");
         print_text(stderr, lines->items, MIN(lines->count, NOTE_LINES_MAX));
-        cli_error("note: 'shoal lost --record' lists all %zu entries; bring back what old disks, backups and mirrors "
-                  "have, and then run 'shoal lost --accept'",
-                  lines->count);
+        cli_note("'shoal lost --record' lists all %zu entries; bring back what old disks, backups and mirrors "
+                 "have, and then run 'shoal lost --accept'",
+                 lines->count);
     }
 }
 

@@ -70,7 +70,7 @@ const char *lost_check_await(struct shoal *shoal) {
     struct check_state state = read_state(shoal);
     for (int polls = 0; may_settle(&state) && polls < POLLS_MAX; polls++) {
         if (polls == 1) {
-            cli_error("waiting for the nodes to check their chunks");
+            cli_log("waiting for the nodes to check their chunks");
         }
         (void)poll(NULL, 0, POLL_MS);
         state = read_state(shoal);
@@ -93,6 +93,5 @@ const char *lost_check_await(struct shoal *shoal) {
 }
 
 void lost_check_warn(const char *cause) {
-    cli_error("warning: the list of lost data is incomplete, so keep all old disks, and repeat the command later: %s",
-              cause);
+    cli_warning("the list of lost data is incomplete, so keep all old disks, and repeat the command later: %s", cause);
 }

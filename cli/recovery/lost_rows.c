@@ -176,9 +176,9 @@ static void find_paths(struct shoal *shoal, struct lost_rows *rows) {
     if (rows->items[rows->count - 1].inode != 0) {
         (void)access_walk(&tree, note_path, rows);
     }
-    cli_error("warning: in the file system %s, copies and snapshots of these files can share the lost data; "
-              "'shoal backup' names every unreadable file",
-              tree.bucket);
+    cli_warning("in the file system %s, copies and snapshots of these files can share the lost data; "
+                "'shoal backup' names every unreadable file",
+                tree.bucket);
     access_close(&tree);
 }
 

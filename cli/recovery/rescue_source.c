@@ -415,10 +415,10 @@ void rescue_warn_of_links(const struct rescue_source *sources, uint32_t count) {
         const bool is_link = join_path(path, s->path, parts_env_name(DISK_CHUNKS)) == 0 &&
                              readlink(path, target, sizeof(target) - 1) > 0;
         if (is_link && lacks_own_chunks(s, sources, count)) {
-            cli_error("warning: %s is a link to %s, which does not have that node's chunks here, so intact files may "
-                      "seem lost; mount or copy that directory from the node's own disk, and add its path to the "
-                      "command",
-                      path, target);
+            cli_warning("%s is a link to %s, which does not have that node's chunks here, so intact files may "
+                        "seem lost; mount or copy that directory from the node's own disk, and add its path to the "
+                        "command",
+                        path, target);
         }
     }
 }

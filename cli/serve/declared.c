@@ -35,7 +35,7 @@ int serve_declared_check(struct serve_declared *d) {
     }
 
     if (settings->access_key && s3_key_secret_is_padded(settings->secret_key)) {
-        cli_error("serve: warning: " S3_PADDED_SECRET "; if that is a mistake, remove it and restart");
+        cli_warning_for("serve", S3_PADDED_SECRET "; if that is a mistake, remove it and restart");
     }
     for (const char *name = serve_next_item(&settings->arena, &list); name;
          name = serve_next_item(&settings->arena, &list)) {
@@ -57,13 +57,15 @@ static int declare_key(struct shoal *shoal, struct s3_key_import import, struct 
     if (rc != 0) {
         cli_error("serve: cannot create the key %s: %s", import.access_key, out->why);
     } else if (out->retired) {
-        cli_error("serve: warning: ignoring the declared key %s, whose secret was replaced or removed; "
-                  "delete it from the settings, or declare the current secret or a new one",
-                  import.access_key);
+        cli_warning_for("serve",
+                        "ignoring the declared key %s, whose secret was replaced or removed; "
+                        "delete it from the settings, or declare the current secret or a new one",
+                        import.access_key);
     } else if (out->keeps_other_rules) {
-        cli_error("serve: warning: the key %s has other rules than the declared ones, which seem outdated; "
-                  "to apply them, declare a new secret",
-                  import.access_key);
+        cli_warning_for("serve",
+                        "the key %s has other rules than the declared ones, which seem outdated; "
+                        "to apply them, declare a new secret",
+                        import.access_key);
     }
     return rc == SHOAL_ERR_PRECONDITION ? CLI_FAILED : cli_exit_of(rc);
 }
@@ -147,9 +149,10 @@ static void warn_of_owned_buckets(struct shoal *shoal, const char *name) {
     struct shoal_op *op = shoal_bucket_list(shoal, NULL);
     while (shoal_bucket_next(op, &bucket) == 0) {
         if (bucket->record.owner && strcmp(bucket->record.owner, name) == 0) {
-            cli_error("serve: warning: the key %s owns the bucket %s, and keeps all rights there; "
-                      "limit them with 'shoal key deny'",
-                      name, bucket->name);
+            cli_warning_for("serve",
+                            "the key %s owns the bucket %s, and keeps all rights there; "
+                            "limit them with 'shoal key deny'",
+                            name, bucket->name);
         }
     }
     shoal_op_free(op);

@@ -187,7 +187,7 @@ static void report_unknown_variables(struct serve_settings *s) {
             known = strcmp(name, variable_of(s, row)) == 0;
         }
         if (!known) {
-            cli_error("serve: warning: ignoring %s, which names no option", name);
+            cli_warning_for("serve", "ignoring %s, which names no option", name);
         }
     }
 }

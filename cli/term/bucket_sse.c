@@ -91,9 +91,9 @@ bool bucket_sse_is_default(struct shoal *s, const char *name) {
 }
 
 static void warn_of_plain_text(const char *name) {
-    cli_error("warning: the bucket encrypts by default, but this command has stored plain text, such as %s; use an "
-              "S3 gateway, or 'shoal put' with " S3_KEYS_FILE_VARIABLE " set",
-              name);
+    cli_warning("the bucket encrypts by default, but this command has stored plain text, such as %s; use an "
+                "S3 gateway, or 'shoal put' with " S3_KEYS_FILE_VARIABLE " set",
+                name);
 }
 
 void bucket_sse_warn_if_plain(struct shoal *s, const char *name) {

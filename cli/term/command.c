@@ -1,4 +1,4 @@
-/* The parts that all commands share: error lines, exit codes and checks of operands. */
+/* The parts that all commands share: messages, exit codes and checks of operands. */
 #include "cli/term/command.h"
 
 #include <errno.h>
@@ -17,7 +17,7 @@
 #define LINE_MAX_SIZE 2048
 #define UTF8_SIZE_MAX 4
 
-static _Thread_local char last_line[LINE_MAX_SIZE];
+static _Thread_local char last_error[LINE_MAX_SIZE];
 static _Thread_local FILE *redirected;
 
 void cli_redirect_errors(FILE *stream) {
@@ -25,7 +25,7 @@ void cli_redirect_errors(FILE *stream) {
 }
 
 const char *cli_last_error(void) {
-    return last_line;
+    return last_error;
 }
 
 void cli_sanitise(char *line) {
@@ -35,27 +35,70 @@ void cli_sanitise(char *line) {
     }
 }
 
-static void __attribute__((format(printf, 1, 0)))
-cli_error_list(const char *format, va_list list, const char *more, const char *more_name) {
-    char line[LINE_MAX_SIZE];
-    vsnprintf(line, sizeof(line), format, list);
+static void print_line(char *line, const char *more, const char *more_name) {
     cli_sanitise(line);
-    memcpy(last_line, line, strlen(line) + 1);
     fflush(stdout);
     fprintf(redirected ? redirected : stderr, "shoal: %s%s%s\n", line, more, more_name);
+}
+
+static void __attribute__((format(printf, 1, 0)))
+print_error(const char *format, va_list list, const char *more, const char *more_name) {
+    char line[LINE_MAX_SIZE]; /* An argument may be the last error. */
+    vsnprintf(line, sizeof(line), format, list);
+    print_line(line, more, more_name);
+    memcpy(last_error, line, strlen(line) + 1);
+}
+
+static void __attribute__((format(printf, 2, 0))) print_labelled(const char *label, const char *format, va_list list) {
+    char line[LINE_MAX_SIZE];
+    const size_t used = strlen(label);
+    CHECK(used < sizeof(line));
+    memcpy(line, label, used + 1);
+    vsnprintf(line + used, sizeof(line) - used, format, list);
+    print_line(line, "", "");
 }
 
 void cli_error(const char *format, ...) {
     va_list list;
     va_start(list, format);
-    cli_error_list(format, list, "", "");
+    print_error(format, list, "", "");
+    va_end(list);
+}
+
+void cli_warning(const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    print_labelled("warning: ", format, list);
+    va_end(list);
+}
+
+void cli_warning_for(const char *subject, const char *format, ...) {
+    char label[LINE_MAX_SIZE];
+    (void)snprintf(label, sizeof(label), "%s: warning: ", subject);
+    va_list list;
+    va_start(list, format);
+    print_labelled(label, format, list);
+    va_end(list);
+}
+
+void cli_note(const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    print_labelled("note: ", format, list);
+    va_end(list);
+}
+
+void cli_log(const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    print_labelled("", format, list);
     va_end(list);
 }
 
 int cli_refuse(struct cli_args *args, const char *format, ...) {
     va_list list;
     va_start(list, format);
-    cli_error_list(format, list, "; see: shoal help ", args->command->name);
+    print_error(format, list, "; see: shoal help ", args->command->name);
     va_end(list);
     args->exit = CLI_USAGE;
     return CLI_STOP;

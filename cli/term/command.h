@@ -106,7 +106,15 @@ int cli_expect_member(struct cli_args *args, int least, int most, struct cli_mem
 
 /* Prints "shoal: ..." as one line on standard error, through cli_sanitise. Give the cause and the remedy. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Sends the errors of this thread to a stream, or with NULL to standard error again. */
+/* As cli_error, for a risk in a command that continues: "shoal: warning: ...". */
+void cli_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* As cli_warning, and names its source: "shoal: SUBJECT: warning: ...". */
+void cli_warning_for(const char *subject, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* As cli_error, for a remark on a result: "shoal: note: ...". */
+void cli_note(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* As cli_error, for progress, good news or another event that is no failure. It has no label. */
+void cli_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Sends these lines of this thread to a stream, or with NULL to standard error again. */
 void cli_redirect_errors(FILE *stream);
 /* As cli_error, with a pointer to the command's help. Sets args->exit to CLI_USAGE and returns CLI_STOP. */
 int cli_refuse(struct cli_args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));

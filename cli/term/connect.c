@@ -84,7 +84,7 @@ static void explain_failure(const char *dir, int status) {
         cli_error("%s", shoal_error());
     }
     if (stopped && system_services_explain_held(dir, advice, sizeof(advice))) {
-        cli_error("%s", advice);
+        cli_warning("%s", advice);
     }
 }
 
@@ -177,7 +177,7 @@ static int connect_with_retries(const struct cli_args *args, struct shoal *s, in
             return rc;
         }
         if (first) {
-            cli_error("%s: waiting for a node", args->command->name);
+            cli_log("%s: waiting for a node", args->command->name);
         }
         if (poll(&(struct pollfd){.fd = interrupt_fd, .events = POLLIN}, 1, AWAIT_INTERVAL_MS) > 0) {
             return SHOAL_ERR_ABORTED;

@@ -313,9 +313,8 @@ size_t names_folder_size(const char *prefix, const char *name) {
 void names_warn_of_dots(const char *name) {
     size_t size = strlen(name);
     if (strstr(name, "/../") || (size >= 3 && strcmp(name + size - 3, "/..") == 0)) {
-        cli_error(
-            "warning: %s contains '..': 'shoal get' can fetch it, but 'get -r' never writes outside its directory",
-            name);
+        cli_warning("%s contains '..': 'shoal get' can fetch it, but 'get -r' never writes outside its directory",
+                    name);
     }
 }
 
@@ -353,9 +352,9 @@ bool names_warn_of_bucket(struct shoal *s, const char *name) {
     if (!may_see_bucket(s, name) || !bucket_exists(s, name)) {
         return false;
     }
-    cli_error("warning: '%s' names a file in the bucket 'default', not the bucket '%s'; write '%s/' or '%s/NAME' "
-              "to store in that bucket",
-              name, name, name, name);
+    cli_warning("'%s' names a file in the bucket 'default', not the bucket '%s'; write '%s/' or '%s/NAME' "
+                "to store in that bucket",
+                name, name, name, name);
     return true;
 }
 
@@ -385,9 +384,9 @@ static void hint_at_buckets(struct shoal *s, const char *command, bool is_empty)
         rc = shoal_bucket_next(op, &bucket);
     } while (rc == 0 && (strcmp(bucket->name, "default") == 0 || has_only_removed_files(bucket)));
     if (rc == 0) {
-        cli_error("note: without a bucket, %s shows the bucket 'default'%s; try 'shoal %s %s/', or "
-                  "'shoal bucket ls' for all buckets",
-                  command, is_empty ? ", which is empty" : "", command, bucket->name);
+        cli_note("without a bucket, %s shows the bucket 'default'%s; try 'shoal %s %s/', or "
+                 "'shoal bucket ls' for all buckets",
+                 command, is_empty ? ", which is empty" : "", command, bucket->name);
     }
 }
 
@@ -411,7 +410,7 @@ void names_note_sole_entry(const struct cli_args *args, const char *prefix, cons
     const size_t size = strlen(prefix);
     const bool is_that_folder = strncmp(entry, prefix, size) == 0 && strcmp(entry + size, "/") == 0;
     if (is_that_folder && is_on_terminal()) {
-        cli_error("note: this is the folder itself; to list its files: %s", SHELL_RETRY(args, "ls", entry));
+        cli_note("this is the folder itself; to list its files: %s", SHELL_RETRY(args, "ls", entry));
     }
 }
 
@@ -425,8 +424,7 @@ static void note_empty_prefix(const struct cli_args *args, const char *prefix) {
         (void)snprintf(hint, sizeof(hint), "; to list the removed files: %s",
                        SHELL_COMMAND(args, "ls --versions", prefix));
     }
-    cli_error("note: no name%s starts with '%s'%s", strchr(prefix, '/') ? "" : " in the bucket 'default'", prefix,
-              hint);
+    cli_note("no name%s starts with '%s'%s", strchr(prefix, '/') ? "" : " in the bucket 'default'", prefix, hint);
 }
 
 /* An invalid name counts as a missing bucket only if a slash followed it. */
@@ -453,8 +451,8 @@ void names_explain_empty(const struct cli_args *args, const char *prefix) {
         hint_at_buckets(s, args->command->name, true);
     } else if (is_missing_bucket(s, bucket, size, prefix[size] == '/')) {
         (void)hint_for_missing(args, prefix, hint);
-        cli_error("note: there is no bucket '%s'%s; 'shoal ls /' lists the buckets%s", bucket,
-                  prefix[size] == '/' ? "" : ", and no name in the bucket 'default' starts so", hint);
+        cli_note("there is no bucket '%s'%s; 'shoal ls /' lists the buckets%s", bucket,
+                 prefix[size] == '/' ? "" : ", and no name in the bucket 'default' starts so", hint);
     } else if (strchr(prefix, '*') || isatty(STDERR_FILENO) == 1) {
         note_empty_prefix(args, prefix);
     }

@@ -277,9 +277,9 @@ static bool warn_of_colon(const struct cli_args *args, const char *source, const
         return false;
     }
     (void)snprintf(whole, sizeof(whole), "%s%s", meant, names_is_folder(meant) ? sys_base_name(source) : "");
-    cli_error("warning: %s names a file in the bucket 'default', because a bucket ends with a slash, not a colon; to "
-              "move it: %s",
-              SHELL_WORD(destination), SHELL_COMMAND(args, "mv --if-absent", destination, whole));
+    cli_warning("%s names a file in the bucket 'default', because a bucket ends with a slash, not a colon; to "
+                "move it: %s",
+                SHELL_WORD(destination), SHELL_COMMAND(args, "mv --if-absent", destination, whole));
     return true;
 }
 
@@ -288,16 +288,15 @@ bool hint_after_put(const struct cli_args *args, const char *source, const char 
         return true;
     }
     if (names_is_local(destination)) {
-        cli_error(
-            "warning: the stored file is named '%s', because the swarm has no current folder; to keep its name: %s",
-            destination, SHELL_RETRY(args, "put", source));
+        cli_warning("the stored file is named '%s', because the swarm has no current folder; to keep its name: %s",
+                    destination, SHELL_RETRY(args, "put", source));
         return true;
     }
     if (!are_local_siblings(source, destination)) {
         return false;
     }
-    cli_error("warning: %s was stored under the name %s; to store both, end with a folder: %s", SHELL_WORD(source),
-              SHELL_WORD(destination), SHELL_RETRY(args, put_verb(source), source, destination, "default/"));
+    cli_warning("%s was stored under the name %s; to store both, end with a folder: %s", SHELL_WORD(source),
+                SHELL_WORD(destination), SHELL_RETRY(args, put_verb(source), source, destination, "default/"));
     return true;
 }
 
@@ -328,18 +327,18 @@ bool hint_after_copy(const struct cli_args *args, const char *source, const char
         return true;
     }
     if (resembles_upload(source, destination) && (!moves || names_has_scheme(destination))) {
-        cli_error("warning: the source was the stored %s, not the local one; to upload: %s", SHELL_WORD(source),
-                  SHELL_RETRY(args, put_verb(source), source, destination));
+        cli_warning("the source was the stored %s, not the local one; to upload: %s", SHELL_WORD(source),
+                    SHELL_RETRY(args, put_verb(source), source, destination));
         return true;
     }
     if (!resembles_download(source, destination, is_tree)) {
         return false;
     }
     if (moves) {
-        cli_error("warning: %s is a stored name, not a local path; 'shoal get' downloads", SHELL_WORD(destination));
+        cli_warning("%s is a stored name, not a local path; 'shoal get' downloads", SHELL_WORD(destination));
     } else {
-        cli_error("warning: %s is a stored name, because a local path starts with ./ in cp; to download: %s",
-                  SHELL_WORD(destination), SHELL_RETRY(args, is_tree ? "get -r" : "get", source, destination));
+        cli_warning("%s is a stored name, because a local path starts with ./ in cp; to download: %s",
+                    SHELL_WORD(destination), SHELL_RETRY(args, is_tree ? "get -r" : "get", source, destination));
     }
     return true;
 }

@@ -506,7 +506,7 @@ int cli_check_options(struct cli_args *args, const char *where, uint64_t refused
         return cli_refuse(args, "%s: --%s cannot be used %s", args->command->name, first_name(args, refused), where);
     }
     for (; ignored != 0; ignored &= ignored - 1) {
-        cli_error("%s: warning: --%s has no effect %s", args->command->name, first_name(args, ignored), where);
+        cli_warning_for(args->command->name, "--%s has no effect %s", first_name(args, ignored), where);
     }
     return CLI_END;
 }

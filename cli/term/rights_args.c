@@ -37,8 +37,8 @@ int rights_read_write_prefix(const struct cli_value *v) {
 static void note_prefixes(const char *const *list, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (!strchr(list[i], '/')) {
-            cli_error("note: the prefix '%s' selects names in the default bucket; for a whole bucket, write '%s/'",
-                      list[i], list[i]);
+            cli_note("the prefix '%s' selects names in the default bucket; for a whole bucket, write '%s/'", list[i],
+                     list[i]);
         }
     }
 }

@@ -24,10 +24,10 @@ static int run_query(struct cli_args *args) {
 static void report_stale_age(uint64_t age_ms) {
     char span[TIME_SPAN_SIZE];
     if (age_ms > INT64_MAX) {
-        cli_error("stale read: no quorum responded, and the age of the state is unknown; changes may be missing");
+        cli_log("stale read: no quorum responded, and the age of the state is unknown; changes may be missing");
     } else if (age_ms > 0) {
         time_span_format((int64_t)MAX(age_ms, 1000), span);
-        cli_error("stale read: no quorum responded, so the changes of the last %s may be missing", span);
+        cli_log("stale read: no quorum responded, so the changes of the last %s may be missing", span);
     }
 }
 

@@ -126,9 +126,9 @@ static int summarize(const struct batch *b, const struct cli_args *args, int exi
     }
 
     if (b->later > 0) {
-        cli_error("warning: the skipped files (%llu) have no version from that time: they are newer, were deleted then "
-                  "and have come back, or only a backup can restore them",
-                  b->later);
+        cli_warning("the skipped files (%llu) have no version from that time: they are newer, were deleted then "
+                    "and have come back, or only a backup can restore them",
+                    b->later);
     }
     if (b->params->receipt) {
         b->params->receipt->replaced += b->done;

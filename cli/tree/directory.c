@@ -170,10 +170,9 @@ static void warn_of_database(const struct tree_file *file) {
     const char *remedy = live_database_remedy(file->side->root, file->entry, file->upload.fd);
     if (remedy && !atomic_exchange(&t->options->has_warned_of_database, true)) {
         progress_clear(&t->progress);
-        cli_error(
-            "warning: %s belongs to a database that is in use, so its copy may be corrupt; exclude such databases, "
-            "and store the output of %s",
-            file->upload.path, remedy);
+        cli_warning("%s belongs to a database that is in use, so its copy may be corrupt; exclude such databases, "
+                    "and store the output of %s",
+                    file->upload.path, remedy);
     }
 }
 

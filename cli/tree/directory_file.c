@@ -276,8 +276,8 @@ int restore_hard_link(void *ctx, struct pool_worker *worker, void *action) {
     }
     int error = make_hard_link(r, entry);
     if (error) {
-        cli_error("warning: %s/%s: cannot make a hard link: %s; restoring a copy", r->transfer->to, entry->path,
-                  strerror(error));
+        cli_warning("%s/%s: cannot make a hard link: %s; restoring a copy", r->transfer->to, entry->path,
+                    strerror(error));
         return restore_file(ctx, worker, action);
     }
     transfer_done(r->transfer, action);

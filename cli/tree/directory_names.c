@@ -241,7 +241,7 @@ void directory_report_names(struct transfer *t) {
         if (entry->naming == NAMING_SUBSTITUTE && is_due) {
             omissions_warn_of_name(&entry->parent->volume, t->from, entry->stored_path, entry->path);
         } else if (entry->naming == NAMING_OLD_SPELLING && (t->options->dry_run || t->options->verbose)) {
-            cli_error("note: %s/%s gets the name %s", t->to, entry->path, name);
+            cli_note("%s/%s gets the name %s", t->to, entry->path, name);
         }
     }
 }

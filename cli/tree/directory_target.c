@@ -376,8 +376,8 @@ static void execute(struct tree_restoring *r) {
     omissions_warn_of_volume(t->to, r->dropped & ~t->options->reported_losses);
     t->options->reported_losses |= r->dropped;
     if (r->withheld) {
-        cli_error("warning: set-user-ID bits, capabilities or privileged extended attributes were not restored%s",
-                  !t->source_side.tree->swarm ? "" : "; if you trust the stored tree, restore as root with --setuid");
+        cli_warning("set-user-ID bits, capabilities or privileged extended attributes were not restored%s",
+                    !t->source_side.tree->swarm ? "" : "; if you trust the stored tree, restore as root with --setuid");
     }
 }
 

@@ -305,10 +305,10 @@ static bool review_unused(struct pattern_review *review, const struct filter_rul
         cli_error("%s: nothing is changed: %s does not protect '%s', which would be deleted or overwritten; %s",
                   review->transfer->options->command, label_of(rules, label), meant->path, remedy);
     } else {
-        cli_error("warning: %s had no effect: %s", label_of(rules, label),
-                  rules->kind == FILTER_INCLUDE && !rules->file
-                      ? "it only overrides a later --exclude; use --only to select files"
-                      : "it matches no path that another rule has not decided; paths start at the top of the tree");
+        cli_warning("%s had no effect: %s", label_of(rules, label),
+                    rules->kind == FILTER_INCLUDE && !rules->file
+                        ? "it only overrides a later --exclude; use --only to select files"
+                        : "it matches no path that another rule has not decided; paths start at the top of the tree");
     }
     return !meant;
 }
@@ -335,11 +335,11 @@ bool filter_review(const struct transfer *transfer) {
     }
 
     if (hiding) {
-        cli_error("warning: %s also excludes directories, as in rsync; put '+ */' before it to search them",
-                  label_of(hiding, label));
+        cli_warning("%s also excludes directories, as in rsync; put '+ */' before it to search them",
+                    label_of(hiding, label));
     }
     if (f->count > 0 && !transfer->is_removal && transfer->plan.selected == 0) {
-        cli_error("warning: the patterns select no file in %s", transfer->from);
+        cli_warning("the patterns select no file in %s", transfer->from);
     }
     for (size_t i = 0; i < review.doomed_count; i++) {
         free(review.doomed[i].folded);

@@ -24,7 +24,7 @@ int finding_list(const struct cli_args *args, const struct listing_params *param
     const int exit_code = timed_list(args, params, at_ms, NULL);
     const bool may_hint = exit_code != CLI_DONE && strchr(params->prefix, '/') && isatty(STDERR_FILENO) == 1;
     if (may_hint && hint_for_invalid(args, params->prefix, hint)) {
-        cli_error("note: '%s' does not start with a bucket%s", params->prefix, hint);
+        cli_note("'%s' does not start with a bucket%s", params->prefix, hint);
     }
     return exit_code;
 }

@@ -87,7 +87,7 @@ static void warn_once(const struct bucket_check *check, const char *warning) {
     struct digest digest;
     digest_of(warning, strlen(warning), &digest);
     if (warning[0] != '\0' && !digest_equal(&digest, &check->options->bucket.last_warning)) {
-        cli_error("%s", warning);
+        cli_warning("%s", warning);
     }
     check->options->bucket.last_warning = digest;
 }
@@ -122,7 +122,7 @@ static bool keeps_own_settings(const struct bucket_check *check, const struct tr
     }
     (void)snprintf(
         warning, sizeof(warning),
-        "warning: the target bucket %s keeps its settings, because it has the only copy of files that are older than "
+        "the target bucket %s keeps its settings, because it has the only copy of files that are older than "
         "its source bucket; copy them back with 'sync --update --bucket-settings', or delete them and sync again",
         check->copy.target.description.name);
     warn_once(check, warning);
@@ -186,7 +186,7 @@ int folder_prepare_bucket(const struct transfer *t) {
         rc = prepare_target(&check, t);
     } else if (!t->options->bucket.updates) {
         /* The rules are in an arc that the files do not need, and files must be able to leave a failing swarm. */
-        cli_error("warning: the settings of the two buckets were not compared");
+        cli_warning("the settings of the two buckets were not compared");
         t->options->bucket.due_ms = sys_boot_ms() + CHECK_INTERVAL_MS;
         rc = CLI_DONE;
     } else {

@@ -91,8 +91,7 @@ static struct shoal_system system_of(struct tree_storing *s, const struct tree_f
     const struct shoal_system none = {0};
     if (s->transfer->target_side.tree->is_sealed) {
         if (!folder_same_headers(system, &none) && !atomic_exchange(&s->has_dropped_headers, true)) {
-            cli_error("warning: an encrypted bucket holds no S3 headers and tags, such as those of %s",
-                      file->entry->name);
+            cli_warning("an encrypted bucket holds no S3 headers and tags, such as those of %s", file->entry->name);
         }
         return none;
     }

@@ -13,16 +13,16 @@
 #define NAMED_MAX 10 /* files in one run */
 
 void omissions_warn_of_xattrs(const char *name) {
-    cli_error("warning: %s: some extended attributes are left out: a copy holds 2000 bytes of them, and no ACL from a "
-              "mount; 'cp -a' through a mount keeps all",
-              name);
+    cli_warning("%s: some extended attributes are left out: a copy holds 2000 bytes of them, and no ACL from a "
+                "mount; 'cp -a' through a mount keeps all",
+                name);
 }
 
 void omissions_warn_of_name(const struct volume *volume, const char *folder, const char *name, const char *substitute) {
     const bool is_allowed = volume_allows_name(volume, sys_base_name(name));
-    cli_error("warning: %s%s: %s; its path is %s", folder, name,
-              is_allowed ? "the name collides with another one on this disk" : "this disk does not allow the name",
-              substitute);
+    cli_warning("%s%s: %s; its path is %s", folder, name,
+                is_allowed ? "the name collides with another one on this disk" : "this disk does not allow the name",
+                substitute);
 }
 
 void omissions_warn_of_volume(const char *path, uint32_t losses) {
@@ -45,7 +45,7 @@ void omissions_warn_of_volume(const char *path, uint32_t losses) {
         }
     }
     if (used > 0) {
-        cli_error("warning: %s: restored without the metadata that the disk cannot hold: %s", path, list);
+        cli_warning("%s: restored without the metadata that the disk cannot hold: %s", path, list);
     }
 }
 
@@ -72,7 +72,7 @@ static void warn_of_xattrs(const struct transfer *t) {
         }
     }
     if (count > NAMED_MAX) {
-        cli_error("warning: some extended attributes of %zu more files are left out", count - NAMED_MAX);
+        cli_warning("some extended attributes of %zu more files are left out", count - NAMED_MAX);
     }
 }
 
@@ -94,9 +94,9 @@ static void warn_of_links(const struct transfer *t) {
     if (!link || folder_find_layout(t->target_side.tree, &is_fs) != CLI_DONE || !is_fs) {
         return;
     }
-    cli_error("warning: a mount shows the copies of hard links, such as %s, as separate files; 'cp -a' through a mount "
-              "keeps them linked",
-              name_of(t, link, name));
+    cli_warning("a mount shows the copies of hard links, such as %s, as separate files; 'cp -a' through a mount "
+                "keeps them linked",
+                name_of(t, link, name));
 }
 
 void omissions_warn(struct transfer *t) {

@@ -62,7 +62,7 @@ static int add_file(struct cli_args *args, struct tree_options *o, const char *p
         rc =
             cli_refuse(args, "rm: --exclude-from %s has no pattern, so it protects nothing: fill it, or omit it", path);
     } else if (o->filter.count == before) {
-        cli_error("warning: --exclude-from %s had no effect: it has no pattern", path);
+        cli_warning("--exclude-from %s had no effect: it has no pattern", path);
     }
     text_release(&text);
     return rc;

@@ -9,7 +9,7 @@ struct ordered_jobs_params {
     struct shoal *shoal; /* of all workers */
     struct progress *progress;
     size_t count;
-    /* Runs a job, and prints only with cli_error. */
+    /* Runs a job, and prints only with cli_error and its siblings. */
     void (*work)(void *ctx, struct pool_worker *worker, size_t index);
     /* Is called for each job in turn, after its errors are printed. */
     void (*report)(void *ctx, size_t index);

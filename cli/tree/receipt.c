@@ -140,8 +140,8 @@ static bool warn_of_folder(const struct receipt *r, const struct receipt_file *f
         return false; /* The user knows that folder, and it may be gone now. */
     }
     (void)snprintf(inside, sizeof(inside), "%s%s", folder_of(file->name, folder), base);
-    cli_error("warning: %s has no final slash, so it now names a file beside the folder; to move it inside: %s",
-              SHELL_WORD(file->name), SHELL_COMMAND(r->args, "mv --if-absent", file->name, inside));
+    cli_warning("%s has no final slash, so it now names a file beside the folder; to move it inside: %s",
+                SHELL_WORD(file->name), SHELL_COMMAND(r->args, "mv --if-absent", file->name, inside));
     return true;
 }
 

@@ -64,8 +64,8 @@ static void warn_of_similar_bucket(const struct receipt *r, const char *place) {
         return;
     }
     (void)snprintf(meant, sizeof(meant), "%s%s", r->similar_bucket, place + strcspn(place, "/"));
-    cli_error("warning: the bucket '%s' is new; if you meant '%s': %s", r->bucket, r->similar_bucket,
-              SHELL_COMMAND(r->args, names_is_folder(place) ? "mv -r --if-absent" : "mv --if-absent", place, meant));
+    cli_warning("the bucket '%s' is new; if you meant '%s': %s", r->bucket, r->similar_bucket,
+                SHELL_COMMAND(r->args, names_is_folder(place) ? "mv -r --if-absent" : "mv --if-absent", place, meant));
 }
 
 void receipt_print_stored(const struct receipt *r, const char *verb, const char *place, const char *back) {
@@ -145,7 +145,7 @@ void receipt_warn_of_mixing(const struct receipt *r, const char *typed_source, c
         r->args->command == &command_mv
             ? SHELL_WORD(inside)
             : SHELL_RETRY(r->args, r->args->command == &command_cp ? "cp -r" : "put -r", typed_source, inside);
-    cli_error("warning: the content of %s is now mixed with other files in %s, and has replaced %s%" PRIu64
-              "; for a folder of its own: %s",
-              SHELL_WORD(typed_source), SHELL_WORD(target), r->unknown > 0 ? "at least " : "", r->replaced, remedy);
+    cli_warning("the content of %s is now mixed with other files in %s, and has replaced %s%" PRIu64
+                "; for a folder of its own: %s",
+                SHELL_WORD(typed_source), SHELL_WORD(target), r->unknown > 0 ? "at least " : "", r->replaced, remedy);
 }

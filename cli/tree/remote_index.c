@@ -151,8 +151,8 @@ static void mark_unlisted(const struct shoal_client *rights, const char *prefix,
     }
 
     if (files > 0) {
-        cli_error("warning: this client may list only a part of %s; files outside its prefixes are not deleted: %zu",
-                  prefix, files);
+        cli_warning("this client may list only a part of %s; files outside its prefixes are not deleted: %zu", prefix,
+                    files);
     }
 }
 
@@ -240,7 +240,7 @@ void remote_index_make_restorable(struct tree_entries *entries) {
         const bool is_also_folder = !entry->is_directory && entries_find(entries, entry->path, true);
         substitute_path(entry, !is_first || is_also_folder, path);
         if (strcmp(path, entry->path) != 0 && !entry->is_directory && entry->state == ENTRY_PRESENT) {
-            cli_error("warning: %s has no valid local path of its own; its path is %s", entry->name, path);
+            cli_warning("%s has no valid local path of its own; its path is %s", entry->name, path);
         }
         struct tree_entry *copy = entries_add(&result, path, entry->is_directory);
         memcpy(copy, entry, offsetof(struct tree_entry, path));

@@ -23,7 +23,7 @@ static int collect(struct stored_sum *s, struct shoal_op **op) {
     *op = NULL;
     s->bytes += bytes;
     if (partial && !s->warned) {
-        cli_error("warning: a node did not respond, so the stored sizes leave out its disk; see 'shoal status'");
+        cli_warning("a node did not respond, so the stored sizes leave out its disk; see 'shoal status'");
         s->warned = true;
     }
     return exit_code;

@@ -153,9 +153,9 @@ static void finish_name(struct timed_listing *s) {
         s->params->each_later(s->params->ctx, s->name);
     }
     if (s->name[0] != '\0' && !s->reaches_back && s->kept_count >= s->version_limit && !s->is_incomplete) {
-        cli_error("warning: %s, and possibly other files, may be missing: the bucket keeps no version of it from that "
-                  "time; see 'shoal help bucket'",
-                  s->name);
+        cli_warning("%s, and possibly other files, may be missing: the bucket keeps no version of it from that "
+                    "time; see 'shoal help bucket'",
+                    s->name);
         s->is_incomplete = true;
     }
     s->kept_count = 0;
@@ -203,10 +203,9 @@ static bool collect(void *ctx, const struct shoal_file *file) {
     }
 
     if (s->warns_of_thinning && s->kept_count > THINNING_SPARED) {
-        cli_error(
-            "warning: %s, and possibly other files, may be from an earlier time: the bucket thins the versions of "
-            "a file that changes often",
-            file->name);
+        cli_warning("%s, and possibly other files, may be from an earlier time: the bucket thins the versions of "
+                    "a file that changes often",
+                    file->name);
         s->warns_of_thinning = false;
     }
     if (s->count == s->capacity) {
@@ -233,9 +232,9 @@ static int compare_versions(const void *left, const void *right) {
 
 static void warn_if_restored(struct timed_listing *s, const struct shoal_file *file) {
     if (s->warns_of_undo && file->revision >= SHOAL_RETURN_STEP) {
-        cli_error("warning: %s, and possibly other files, may have been removed or replaced at that time: "
-                  "'shoal undo' keeps no record of that",
-                  file->name);
+        cli_warning("%s, and possibly other files, may have been removed or replaced at that time: "
+                    "'shoal undo' keeps no record of that",
+                    file->name);
         s->warns_of_undo = false;
     }
 }
@@ -315,9 +314,9 @@ static int read_retention(struct shoal *shoal, const char *name, struct timed_li
     s->is_incomplete = !keeps_all && (b->versions == 0 || may_have_expired);
     if (s->is_incomplete) {
         format_duration(b->keep_ms, lasts);
-        cli_error("warning: bucket %s keeps %u old version%s of a file%s%s, so files that have changed since that time "
-                  "may be missing; see 'shoal help bucket'",
-                  name, b->versions, b->versions == 1 ? "" : "s", b->keep_ms ? " for " : "", b->keep_ms ? lasts : "");
+        cli_warning("bucket %s keeps %u old version%s of a file%s%s, so files that have changed since that time "
+                    "may be missing; see 'shoal help bucket'",
+                    name, b->versions, b->versions == 1 ? "" : "s", b->keep_ms ? " for " : "", b->keep_ms ? lasts : "");
     }
     return 0;
 }
@@ -366,8 +365,7 @@ static int collect_versions(struct shoal *shoal, const char *prefix, struct time
     TRY(list(shoal, &versions));
     finish_name(s);
     if (history.is_denied) {
-        cli_error("warning: files may be missing if bucket %s is a file system; upgrade the node to rule that out",
-                  bucket);
+        cli_warning("files may be missing if bucket %s is a file system; upgrade the node to rule that out", bucket);
         s->is_incomplete = true;
     }
     return CLI_DONE;

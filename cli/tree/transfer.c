@@ -303,9 +303,10 @@ void transfer_done(struct transfer *t, const struct plan_action *action) {
 static void warn_of_newer(const struct transfer *t) {
     char shown[SHOWN_PATH_SIZE];
     if (t->plan.replaced_newer > 0 && t->options->warns_of_newer) {
-        cli_error("warning: replacing files that are newer than their source (%" PRIu64
-                  ", such as %s); that is expected if the source was restored, and otherwise --update keeps such files",
-                  t->plan.replaced_newer, join(t->to, t->plan.first_newer->path, shown));
+        cli_warning(
+            "replacing files that are newer than their source (%" PRIu64
+            ", such as %s); that is expected if the source was restored, and otherwise --update keeps such files",
+            t->plan.replaced_newer, join(t->to, t->plan.first_newer->path, shown));
     }
 }
 
@@ -505,7 +506,7 @@ static void explain_sync(const struct transfer *t) {
     const struct tree_options *options = t->options;
     size_t extra = 0;
     if (options->dry_run && !options->json && !t->has_listed && strcmp(options->command, "restore") == 0) {
-        cli_error("no file would be restored; %" PRIu64 " unchanged", t->plan.unchanged);
+        cli_log("no file would be restored; %" PRIu64 " unchanged", t->plan.unchanged);
     }
     if (t->pass || options->quiet || isatty(STDERR_FILENO) != 1 || strcmp(options->command, "sync") != 0) {
         return;
@@ -515,9 +516,9 @@ static void explain_sync(const struct transfer *t) {
         extra += entry->plan.taken && !entry->is_directory && !entry->counterpart;
     }
     if (extra > 0) {
-        cli_error("note: %s keeps files that are not in the source (%zu); --delete removes them", t->to, extra);
+        cli_note("%s keeps files that are not in the source (%zu); --delete removes them", t->to, extra);
     } else if (options->dry_run && !t->has_listed) {
-        cli_error("note: %s is up to date", t->to);
+        cli_note("%s is up to date", t->to);
     }
 }
 

@@ -167,7 +167,7 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
     const bool has_grown = st.st_size > was->st_size && reader->total == u->expected_size;
     if (has_grown && reads_the_same(u, reader)) {
         progress_clear(u->progress);
-        cli_error("warning: %s grew while it was read; storing it as it was when opened", u->path);
+        cli_warning("%s grew while it was read; storing it as it was when opened", u->path);
         return NULL;
     }
 

@@ -41,7 +41,7 @@ struct tree_verifier {
 static bool warn_of_possible_loss(const struct shoal_swarm *swarm) {
     bool may_be_lost = false;
     if (!swarm) {
-        cli_error("note: the swarm's status is not available to this client, so check reads the stored files");
+        cli_note("the swarm's status is not available to this client, so check reads the stored files");
         return true;
     }
     for (size_t i = 0; i < swarm->reason_count; i++) {
@@ -50,7 +50,7 @@ static bool warn_of_possible_loss(const struct shoal_swarm *swarm) {
         may_be_lost |= strcmp(reason, "leaderless") == 0 || strcmp(reason, "rescue") == 0;
     }
     if (may_be_lost) {
-        cli_error("warning: the swarm may have lost data, so check reads the stored files; see 'shoal status'");
+        cli_warning("the swarm may have lost data, so check reads the stored files; see 'shoal status'");
     }
     return may_be_lost;
 }
@@ -59,11 +59,11 @@ static bool warn_of_possible_loss(const struct shoal_swarm *swarm) {
 static void warn_of_weak_swarm(const struct shoal_swarm *swarm, const char *directory) {
     const bool has_single_copies = swarm->copies_count > 1 && swarm->copies[1] > 0;
     if (has_single_copies) {
-        cli_error("warning: the swarm has only one copy of %s files, so keep %s or another backup; see 'shoal status'",
-                  swarm->copies[1] == swarm->arcs ? "its" : "some", SHELL_WORD(directory));
+        cli_warning("the swarm has only one copy of %s files, so keep %s or another backup; see 'shoal status'",
+                    swarm->copies[1] == swarm->arcs ? "its" : "some", SHELL_WORD(directory));
     } else if (swarm->health != SHOAL_HEALTHY) {
-        cli_error("warning: the swarm is %s, so keep %s until 'shoal status' reports ok",
-                  shoal_health_name(swarm->health), SHELL_WORD(directory));
+        cli_warning("the swarm is %s, so keep %s until 'shoal status' reports ok", shoal_health_name(swarm->health),
+                    SHELL_WORD(directory));
     }
 }
 

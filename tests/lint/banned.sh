@@ -48,4 +48,8 @@ if sources | xargs grep -nEw "$words" /dev/null; then
     echo "lint: the lines above sound unfinished" >&2
     status=1
 fi
+if sources | grep '^cli/' | xargs grep -nE 'cli_(error|log)\("([^"]*: )?(warning|note): ' /dev/null; then
+    echo "lint: print the lines above with cli_warning, cli_warning_for or cli_note" >&2
+    status=1
+fi
 exit "${status:-0}"

@@ -31,7 +31,7 @@ struct followed_service {
 
 static void log_outage(struct dns_follower *f, const char *cause) {
     if (!f->has_logged_outage) {
-        cli_error("dns: %s; serving the last known lists", cause);
+        cli_log("dns: %s; serving the last known lists", cause);
     }
     f->has_logged_outage = true;
 }
@@ -201,7 +201,7 @@ void dns_follower_tick(struct dns_follower *f) {
     }
 
     if (f->is_current && f->has_logged_outage) {
-        cli_error("dns: the lists are current again");
+        cli_log("dns: the lists are current again");
         f->has_logged_outage = false;
     }
     if (!f->listing && now_ms >= f->listing_due_ms) {

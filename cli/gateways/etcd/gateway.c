@@ -136,7 +136,7 @@ static bool open_server(struct etcd_process *process) {
                                   .flag_name = "hasleader",
                                   .message_size_max = MESSAGE_SIZE_MAX,
                                   .page = etcd_page,
-                                  .log = cli_error,
+                                  .log = cli_log,
                                   .ctx = gateway};
     server.methods = etcd_methods(&server.method_count);
     gateway->server = grpc_server_open(&gateway->loop, &server, error);

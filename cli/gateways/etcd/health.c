@@ -42,7 +42,7 @@ static void set_health(struct etcd_gateway *gateway, enum etcd_health health, co
     gateway->health = health;
     etcd_report_health(gateway);
     if (health == ETCD_HEALTHY) {
-        cli_error("etcd: space %s is available again", gateway->space);
+        cli_log("etcd: space %s is available again", gateway->space);
     } else {
         cli_error("etcd: space %s is unavailable: %s", gateway->space, cause);
     }

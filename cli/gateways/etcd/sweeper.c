@@ -153,7 +153,7 @@ static void space_ready(void *ctx) {
     }
     const uint64_t oldest = MAX(space->oldest_revision, space->incarnation);
     const uint64_t middle = space->revision - (space->revision - oldest) / 2;
-    cli_error("etcd: a disk is full; compacting space %s to revision %" PRIu64, gateway->space, middle);
+    cli_log("etcd: a disk is full; compacting space %s to revision %" PRIu64, gateway->space, middle);
     etcd_task_drop_op(&sweeper->task);
     struct shoal_op *op = shoal_space_compact(gateway->shoal, gateway->space, middle);
     etcd_await(&sweeper->task, op, SHOAL_ERR_STALE, &sweeper->status, list_values, sweeper);

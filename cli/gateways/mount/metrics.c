@@ -122,7 +122,7 @@ bool metrics_open(struct fuse_adapter *adapter) {
         cli_error("mount: --metrics-listen: %s", error);
         return false;
     }
-    cli_error("mount: metrics are at http://%s" METRICS_SERVER_PATH, metrics_server_address(m->server));
+    cli_log("mount: metrics are at http://%s" METRICS_SERVER_PATH, metrics_server_address(m->server));
     return true;
 }
 

@@ -59,7 +59,7 @@ static void reload_requested(uv_signal_t *handle, int signal) {
     }
     if (master_keys_read(path, &keys, cause) == 0) {
         s3_keyring_replace(&g->shared.keyring, &keys);
-        cli_error("s3: reloaded the master keys; the current one is %s", keys.at[keys.current].name);
+        cli_log("s3: reloaded the master keys; the current one is %s", keys.at[keys.current].name);
     } else {
         cli_error("s3: keeping the old master keys: %s: %s", path, cause);
     }

@@ -46,7 +46,7 @@ static void announce(const struct web_server *w, bool tls) {
     const char *address = http_server_address(w->http);
     const bool is_loopback = http_starts_with(address, "127.") || http_starts_with(address, "[::1]");
     if (!tls && !is_loopback) {
-        cli_error("warning: logins and files cross the network unencrypted; use --cert and --key, or a proxy with TLS");
+        cli_warning("logins and files cross the network unencrypted; use --cert and --key, or a proxy with TLS");
     }
     printf("ready: %s://%s\n", tls ? "https" : "http", address);
     (void)fflush(stdout);

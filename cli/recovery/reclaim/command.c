@@ -73,8 +73,8 @@ static int conclude(const struct reclaim_run *r, int rc) {
     if (r->gap || rc == CLI_UNAVAILABLE) {
         return CLI_UNAVAILABLE;
     }
-    cli_error("note: the %s can be erased%s", r->args->operand_count > 1 ? "sources" : "source",
-              r->past.has_open_loss ? "; after the last old disk and backup, run 'shoal lost --accept'" : "");
+    cli_note("the %s can be erased%s", r->args->operand_count > 1 ? "sources" : "source",
+             r->past.has_open_loss ? "; after the last old disk and backup, run 'shoal lost --accept'" : "");
     return CLI_DONE;
 }
 

@@ -193,12 +193,12 @@ static int count_strays(struct reclaim_run *r) {
     const bool is_accepted = evidence->loss_count > 0 && !r->past.has_open_loss;
     r->strays = is_unbroken || is_accepted ? strays.count - strays.of_members : strays.count;
     if (is_accepted && strays.of_members > 0) {
-        cli_error("warning: %" PRIu64 " chunks belong to removed files, or to those whose loss you have accepted",
-                  strays.of_members);
+        cli_warning("%" PRIu64 " chunks belong to removed files, or to those whose loss you have accepted",
+                    strays.of_members);
     } else if (is_unbroken && strays.of_members > 0) {
-        cli_error("warning: %" PRIu64 " chunks are taken for those of removed files; keep the source if all nodes "
-                  "were ever rolled back to old copies",
-                  strays.of_members);
+        cli_warning("%" PRIu64 " chunks are taken for those of removed files; keep the source if all nodes "
+                    "were ever rolled back to old copies",
+                    strays.of_members);
     }
     return CLI_DONE;
 }

@@ -71,8 +71,8 @@ static int write_receipts(const struct swarm_past *past, struct shoal *shoal, co
 
 void swarm_past_add_receipts(const struct swarm_past *past, struct shoal *shoal, const struct buf *receipts) {
     if (write_receipts(past, shoal, receipts) != CLI_DONE) {
-        cli_error("warning: the space " RECEIPT_SPACE " lacks some of the added files; if you remove one, a later "
-                  "reclaim offers it again");
+        cli_warning("the space " RECEIPT_SPACE " lacks some of the added files; if you remove one, a later "
+                    "reclaim offers it again");
     }
 }
 

@@ -380,7 +380,7 @@ static void take_event(struct s3_config *c, const struct shoal_watch_event *even
         c->revision = event->revision;
         publish_revision(c);
         if (c->logs && c->failure != 0) {
-            cli_error("s3: reading the access keys again");
+            cli_log("s3: reading the access keys again");
         }
         c->failure = 0;
         if (event->age_ms < S3_CONFIG_TRUST_MS) {

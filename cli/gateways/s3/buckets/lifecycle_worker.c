@@ -118,9 +118,10 @@ static void save_time(struct s3_lifecycle_worker *w) {
 
 static void warn_of_gap(uint64_t gap_ms) {
     if (gap_ms >= GAP_WARNING_MS) {
-        cli_error("s3: lifecycle: warning: no gateway has measured the last %" PRIu64 " hours, so existing objects "
-                  "expire that much later; if the clocks are right, " RESET_REMEDY,
-                  gap_ms / HOUR_MS);
+        cli_warning_for("s3: lifecycle",
+                        "no gateway has measured the last %" PRIu64 " hours, so existing objects "
+                        "expire that much later; if the clocks are right, " RESET_REMEDY,
+                        gap_ms / HOUR_MS);
     }
 }
 

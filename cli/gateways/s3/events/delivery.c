@@ -208,7 +208,7 @@ static void post_done(void *ctx, const char *failure) {
         return;
     }
     if (destination->is_logged_as_failing && s->lane->retry_ms > 0) {
-        cli_error("s3: webhook %s: delivering events again", s->lane->webhook);
+        cli_log("s3: webhook %s: delivering events again", s->lane->webhook);
         destination->is_logged_as_failing = false;
     }
     s->lane->retry_ms = 0;
