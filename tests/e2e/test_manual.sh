@@ -16,10 +16,13 @@
 #   <!-- test: eventually -->   The next block only reads, and is repeated until it succeeds.
 #   <!-- test: interrupt -->    The last command of the next block runs until it has printed something.
 #   <!-- test: serves -->       The last command of the next block is a node or a gateway; it stays running, on loopback.
+#                               Options after "serves" are added to it.
 #   <!-- test: varies ERE -->   Also masks the matches of this quoted expression in the next block's output.
 #   <!-- test: on N -->         The following blocks use the data directory of node N, which need not exist yet.
 #   <!-- test: no_swarm -->     As the first marker: the page founds its own swarm.
-#   <!-- test: COMMAND -->      Any other shell command, to prepare or check an example. It may use lib.sh, and must succeed.
+#   <!-- test: one_node -->     As the first marker: the page gets a swarm of one node, which starts sooner.
+#   <!-- test: COMMAND -->      Any other shell command, to prepare or check an example. It must succeed, and may use lib.sh
+#                               and manual_lib.sh.
 # shellcheck shell=dash
 SHOAL=$(realpath "${SHOAL:?the program to test}")
 top=$(cd "$(dirname "$0")/../.." && pwd)
@@ -35,6 +38,8 @@ fi
 
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/manual_lib.sh
+. "$e2e/manual_lib.sh"
 unset -f shoal # markers call the program as the examples do
 page=$(realpath "$1")
 title=${page#"$top"/}
@@ -91,8 +96,8 @@ interrupt() {
     mode=interrupt
 }
 
-serves() {
-    mode=serves
+serves() { # [OPTION...]
+    mode=serves hidden_options=$*
 }
 
 varies() {
@@ -108,9 +113,9 @@ no_swarm() {
     has_swarm=yes
 }
 
-crash() { # N
-    kill_nodes "$1"
-    gone "$(pid_of "$1")"
+one_node() {
+    has_swarm=yes
+    found 1 --arcs 4 --replicas 1
 }
 
 # Each message in the first column of the page's tables occurs in the program. An ellipsis stands for a variable part.
@@ -134,7 +139,7 @@ need_swarm() {
 }
 
 step() { # LINE COMMAND
-    [ "$2" = no_swarm ] || need_swarm
+    [ "$2" = no_swarm ] || [ "$2" = one_node ] || need_swarm
     eval "$2" || fail "$title:$1: failed: $2"
 }
 
@@ -192,7 +197,7 @@ run_until_output() { # LINE
 run_node() { # LINE
     local port=0
     [ ! -f "$work/$machine.port" ] || port=$(cat "$work/$machine.port")
-    start_block "$parsed/block.$1" "$work/$machine.out" "$work/$machine.log" "--listen 127.0.0.1:$port"
+    start_block "$parsed/block.$1" "$work/$machine.out" "$work/$machine.log" "--listen 127.0.0.1:$port $hidden_options"
     echo $! >"$work/$machine.pid"
     await "$machine"
     run cat "$work/$machine.out" "$work/$machine.log"
