@@ -6,6 +6,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "dht/apportion_internal.h"
+#include "dht/domains.h"
 #include "dht/leaders_internal.h"
 #include "dht/mix_internal.h"
 #include "dht/shares_internal.h"
@@ -66,6 +67,42 @@ static void raise_host_limit(struct layer *layer, const struct members *members,
     }
 }
 
+struct kept_strengths {
+    const struct members *members;
+    unsigned host, zone;
+};
+
+static bool is_strong(const struct kept_strengths *kept, const uint32_t *list, unsigned length) {
+    return domains_strength(kept->members, DOMAIN_HOST, list, length) >= kept->host &&
+           domains_strength(kept->members, DOMAIN_ZONE, list, length) >= kept->zone;
+}
+
+static bool is_listed(const uint32_t *list, unsigned length, uint32_t node) {
+    for (unsigned k = 0; k < length; k++) {
+        if (list[k] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Part-time nodes bid as if they shared no host or zone with a steady one, so the last seat can weaken a list (I22).
+ * It then goes to one of the bidders that make the list strong, drawn by their weights. */
+static void reseat_last(const struct kept_strengths *kept, const struct shares *shares, const uint64_t *seeds,
+                        size_t arc, uint32_t *list, unsigned length) {
+    uint32_t chosen = list[length - 1];
+    uint64_t nearest = UINT64_MAX;
+    for (uint32_t i = 0; i < shares->node_count; i++) {
+        const uint64_t distance = mix64(seeds[i] + arc) / shares->nodes[i].weight;
+        list[length - 1] = shares->nodes[i].row->node;
+        if (distance < nearest && !is_listed(list, length - 1, list[length - 1]) && is_strong(kept, list, length)) {
+            nearest = distance;
+            chosen = list[length - 1];
+        }
+    }
+    list[length - 1] = chosen;
+}
+
 static int fill_lists(struct layer *layer, const struct members *members) {
     const struct seats *seats = &layer->seats;
     uint32_t arcs = UINT32_C(1) << layer->bits;
@@ -93,9 +130,16 @@ static int fill_lists(struct layer *layer, const struct members *members) {
         goto done;
     }
 
+    const struct kept_strengths kept = {members, domains_strength_to_keep(members, DOMAIN_HOST),
+                                        domains_strength_to_keep(members, DOMAIN_ZONE)};
     for (size_t arc = 0; arc < arcs; arc++) {
         uint32_t *list = layer->nodes + arc * layer->length;
         write_list(seats, &shares, picks + arc * seats->data, list);
+        const bool ends_part_time =
+            seats->part_time > 0 && members_find(members, list[layer->length - 1])->role == MEMBER_PART_TIME;
+        if (ends_part_time && !is_strong(&kept, list, layer->length)) {
+            reseat_last(&kept, &shares, seeds, arc, list, layer->length);
+        }
         if (seats->part_time > 0 || seats->witness) {
             raise_host_limit(layer, members, list);
         }

@@ -60,6 +60,8 @@ struct member_fit {
     bool is_limited; /* it stores at most `arcs_max` arcs */
     uint32_t arcs_max;
     bool keeps_metadata; /* a witness that has voted, and stays a learner beside a sole voter */
+    /* The strengths (domains.h) that the weakest arc had when the member joined. Placement keeps them (I22). */
+    uint8_t host_strength, zone_strength;
 };
 bool member_fit_equal(struct member_fit a, struct member_fit b);
 

@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "dht/domains.h"
 #include "dht/layer_internal.h"
 
 #define LAYERS_MAX 8 /* The last one lacks all members that have a limit. */
@@ -181,6 +182,17 @@ uint32_t placement_short_arcs(const struct placement *p) {
 uint32_t placement_load(const struct placement *p, uint32_t node) {
     const struct placed_node *found = find_node(p, node);
     return found ? found->load : 0;
+}
+
+unsigned placement_strength(const struct placement *p, const struct members *members, enum domain_kind kind) {
+    unsigned least = PLACEMENT_REPLICAS_MAX;
+    for (uint32_t arc = 0; arc < p->arcs; arc++) {
+        const uint32_t *voters = NULL;
+        const unsigned count = placement_of(p, arc, &voters);
+        const unsigned strength = domains_strength(members, kind, voters, count);
+        least = MIN(least, strength);
+    }
+    return least;
 }
 
 uint32_t placement_witness(const struct placement *p) {

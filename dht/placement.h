@@ -32,6 +32,8 @@ unsigned placement_replicas_wanted(const struct placement *p);
 uint32_t placement_short_arcs(const struct placement *p); /* Limits cost these arcs one of those, or a voter. */
 /* The arcs whose chunks the node stores. That is none for a witness beside other nodes. */
 uint32_t placement_load(const struct placement *p, uint32_t node);
+/* The least strength (domains.h) of any arc. `members` is the table that it was computed from. */
+unsigned placement_strength(const struct placement *p, const struct members *members, enum domain_kind kind);
 uint32_t placement_witness(const struct placement *p);                     /* the one that has a seat, or 0 */
 bool placement_same(const struct placement *a, const struct placement *b); /* ignores the epochs */
 /* The voters of one arc, preferred leader first: returns its length, *ret_nodes points into p. */

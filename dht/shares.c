@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "dht/domains.h"
 #include "dht/hosts_internal.h"
 #include "dht/placement.h"
 
@@ -18,8 +19,9 @@
  * from some arcs.
  */
 #define ZONE_LIFT_DIVISOR 3
-#define RATIO_BITS 29 /* finer than one replica of a million arcs */
-#define POOL_COMMON 0 /* a host at its limit has the pool 1 + its index */
+#define SPREAD_ROUNDS_MAX 40 /* They lift a share 100,000 times. */
+#define RATIO_BITS 29        /* finer than one replica of a million arcs */
+#define POOL_COMMON 0        /* a host at its limit has the pool 1 + its index */
 
 static int by_zone_then_number(const void *a, const void *b) {
     const struct share_node *x = a, *y = b;
@@ -150,22 +152,18 @@ static void group_by_zone(struct shares *s) {
         CHECK(s->zone_count > 0);
         node->zone = s->zone_count - 1;
         s->zones[node->zone].earned += node->earned;
+        s->zones[node->zone].share += node->earned;
         s->zones[node->zone].count++;
     }
     CHECK(s->zone_count <= s->node_count);
 }
 
 static uint64_t surplus(const struct share_zone *zone) {
-    if (zone->earned <= SHARE_ONE) {
-        return 0;
-    }
-    return zone->earned - SHARE_ONE;
+    return saturating_sub(zone->share, SHARE_ONE);
 }
 
 static uint64_t free_space(const struct share_zone *zone) {
-    uint64_t to_one = zone->earned < SHARE_ONE ? SHARE_ONE - zone->earned : 0;
-    uint64_t lift = zone->earned / ZONE_LIFT_DIVISOR;
-    return MIN(to_one, lift);
+    return MIN(saturating_sub(SHARE_ONE, zone->share), zone->share / ZONE_LIFT_DIVISOR);
 }
 
 /* Computes part * numerator / denominator within 64 bits. Parts and sums stay below 2^35 here. */
@@ -181,8 +179,9 @@ static uint64_t portion(uint64_t part, uint64_t numerator, uint64_t denominator)
 /*
  * Zones above one replica per arc give to those below, as far as ZONE_LIFT_DIVISOR allows. That separates each arc's
  * replicas: with at least as many zones as replicas, no zone should be above one; with fewer, none should be below.
+ * Returns whether any share has changed.
  */
-static void spread(struct shares *s) {
+static bool spread(struct shares *s) {
     uint64_t offered = 0, taken = 0;
     for (uint32_t z = 0; z < s->zone_count; z++) {
         offered += surplus(&s->zones[z]);
@@ -191,13 +190,38 @@ static void spread(struct shares *s) {
     uint64_t moved = MIN(offered, taken);
     for (uint32_t z = 0; z < s->zone_count; z++) {
         struct share_zone *zone = &s->zones[z];
-        zone->share = zone->earned - portion(surplus(zone), moved, offered) + portion(free_space(zone), moved, taken);
+        zone->share = zone->share - portion(surplus(zone), moved, offered) + portion(free_space(zone), moved, taken);
         if (zone->earned <= SHARE_ONE) {
             CHECK(zone->share <= SHARE_ONE);
         } else {
             CHECK(zone->share >= SHARE_ONE);
         }
     }
+    return moved > 0;
+}
+
+static bool has_zone_above(const struct shares *s, unsigned replicas) {
+    for (uint32_t z = 0; z < s->zone_count; z++) {
+        if (s->zones[z].share > replicas * SHARE_ONE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A zone that has grown by joins keeps giving, until the arcs are as strong as they were before (I22). */
+static void spread_zones(struct shares *s, unsigned zone_replicas_max) {
+    for (int round = 0; round < SPREAD_ROUNDS_MAX; round++) {
+        if (!spread(s) || !has_zone_above(s, zone_replicas_max)) {
+            return;
+        }
+    }
+}
+
+/* The node's part of the share that its zone has gained, which can be several times the earned one. */
+static uint64_t lift_of(const struct share_node *node, const struct share_zone *zone) {
+    const uint64_t lift = zone->share - zone->earned;
+    return node->earned * (lift / zone->earned) + portion(node->earned, lift % zone->earned, zone->earned);
 }
 
 static void share_out(struct shares *s) {
@@ -209,7 +233,7 @@ static void share_out(struct shares *s) {
             node->share -= portion(node->earned, zone->earned - zone->share, zone->earned);
         }
         if (zone->share > zone->earned) {
-            node->share += portion(node->earned, zone->share - zone->earned, zone->earned);
+            node->share += lift_of(node, zone);
         }
         CHECK(node->share <= SHARE_ONE);
     }
@@ -239,7 +263,7 @@ int shares_init(struct shares *s, const struct members *members, const struct se
     hosts_assign(s, replicas);
     earn(s, replicas);
     group_by_zone(s);
-    spread(s);
+    spread_zones(s, domains_voters_max(domains_strength_to_keep(members, DOMAIN_ZONE), replicas));
     share_out(s);
     for (uint32_t z = 0; z < s->zone_count; z++) {
         set_zone_limits(&s->zones[z]);

@@ -13,7 +13,6 @@
 #define SWEEP_MS 4000        /* until the chunks of an arc that has left are deleted */
 #define SWEEP_BYTES_PER_MS ((uint64_t)1 << 20) /* A large store takes longer. */
 #define WRITERS_WAIT_MS 20000                  /* on a full disk that is about to give up arcs */
-#define BURST_BYTES ((uint64_t)1 << 30)        /* Clients may write this much between two looks. */
 #define JUDGE_EVERY_MS 10000
 
 #define TARGET_FILL(x) ((x) - (x) / 5)
@@ -55,13 +54,23 @@ static bool is_placed_witness(const struct roster *r, const struct member *row) 
     return row->role == MEMBER_WITNESS && placement_witness(r->placement) == row->node;
 }
 
+/* The placement does not include a joining node yet. */
+static struct member_fit first_fit(const struct roster *r) {
+    struct member_fit fit = {.space = space_to_report(survey_space_of(r, &r->own).space_bytes, r->own.capacity)};
+    if (r->placement) {
+        fit.host_strength = (uint8_t)placement_strength(r->placement, r->members, DOMAIN_HOST);
+        fit.zone_strength = (uint8_t)placement_strength(r->placement, r->members, DOMAIN_ZONE);
+    }
+    return fit;
+}
+
 struct member_fit fit_wanted(const struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     if (!groups_has_feature(r->params.groups, FEATURE_REAL_SPACE)) {
         return row ? row->fit : (struct member_fit){0};
     }
     if (!row || row->state == MEMBER_JOINING) {
-        return (struct member_fit){.space = space_to_report(survey_space_of(r, &r->own).space_bytes, r->own.capacity)};
+        return first_fit(r);
     }
     struct member_fit fit = r->fit.is_pending ? r->fit.pending : row->fit;
     fit.keeps_metadata = is_placed_witness(r, row) || (row->fit.keeps_metadata && row->role == MEMBER_WITNESS);

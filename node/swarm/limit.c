@@ -116,6 +116,18 @@ static bool try_limit(struct space_survey *s, const struct limit_request *reques
 
 /* ---- the older members ------------------------------------------------------------------------------------------- */
 
+/* A witness stores every chunk that a full voter refuses, so one burst of writes can fill it. */
+static bool is_soon_full(const struct space_survey *s, uint32_t node, uint64_t arc_bytes) {
+    const struct surveyed_node *voter = &s->nodes[node];
+    if (is_nearly_full(voter)) {
+        return true;
+    }
+    if (groups_is_witness(s->roster->params.groups, node)) {
+        return voter->disk.used_bytes + BURST_BYTES > voter->disk.space_bytes;
+    }
+    return arcs_that_fit(voter, arc_bytes) < voter->placed;
+}
+
 /* Whether this node votes in an arc that has no majority of steady voters or witnesses with space once it is full. */
 static bool stops_writes(const struct space_survey *s, uint64_t arc_bytes) {
     const uint32_t self = s->roster->swarm.self;
@@ -124,8 +136,7 @@ static bool stops_writes(const struct space_survey *s, uint64_t arc_bytes) {
         const unsigned count = placement_of(s->roster->placement, arc, &voters);
         unsigned full = 0;
         for (unsigned k = 0; k < count; k++) {
-            const struct surveyed_node *voter = &s->nodes[voters[k]];
-            const bool is_full = is_nearly_full(voter) || arcs_that_fit(voter, arc_bytes) < voter->placed;
+            const bool is_full = is_soon_full(s, voters[k], arc_bytes);
             const bool may_sleep = groups_member_role(s->roster->params.groups, voters[k]) == MEMBER_PART_TIME;
             full += voters[k] == self || is_full || may_sleep;
         }

@@ -4,6 +4,7 @@
 
 #include "node/swarm/internal.h"
 
+#define BURST_BYTES ((uint64_t)1 << 30) /* Clients may write this much between two looks. */
 #define NEARLY_ALL(x) ((x) - (x) / 10)
 
 struct node_space {

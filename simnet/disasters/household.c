@@ -51,19 +51,13 @@ static void fill_with_other_files(struct disaster *d, uint32_t host) {
     sim_disk_fill(h, disk_budget_reserve(sim_disk_size_bytes(h)) + left);
 }
 
-/* The nodes of a shared machine are the disks of a server, and so are steady. */
-static bool shares_machine(const struct disaster *d, uint32_t host) {
-    const uint32_t machines = d->stage.swarm.machines;
-    return machines > 0 && (host > machines || host + machines <= d->stage.founders);
-}
-
 static void draw_machine(struct disaster *d, uint32_t host) {
     static const unsigned ratios[] = {1, 1, 1, 2, 4, 16, DISK_RATIO_MAX, DISK_RATIO_MAX};
     struct swarm_node *n = swarm_node(&d->stage.swarm, host);
     const bool is_server = host == 1 && !one_in(d, 4);
     const uint64_t size = DISK_MIN * (is_server ? DISK_RATIO_MAX : ratios[prng_below(&d->prng, COUNT_OF(ratios))]);
     sim_disk_resize(n->host, size);
-    if (host > 1 && one_in(d, 3) && !shares_machine(d, host)) {
+    if (host > 1 && one_in(d, 3)) {
         n->role = one_in(d, 2) ? MEMBER_PART_TIME : MEMBER_WITNESS;
     }
     console_log(d, "host %" PRIu32 " has %" PRIu64 " MiB, and is %s", host, size / MIB, member_role_name(n->role));

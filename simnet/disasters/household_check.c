@@ -126,6 +126,18 @@ bool household_check_failed_drain(struct disaster *d, uint32_t host) {
 
 /* ---- redundancy -------------------------------------------------------------------------------------------------- */
 
+static int most_voters_in_zone(struct disaster *d, const struct raft_config *config) {
+    const unsigned zones = MAX(d->stage.swarm.zones, 1);
+    int voters[HOSTS_MAX] = {0}, most = 0;
+    CHECK(zones <= HOSTS_MAX);
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        const unsigned zone = copies_host(&d->stage.swarm, row->node) % zones;
+        voters[zone] += (row->flags & RAFT_VOTER) != 0;
+        most = MAX(most, voters[zone]);
+    }
+    return most;
+}
+
 static struct redundancy redundancy_of(struct disaster *d, const struct raft_config *config, uint64_t margin_bytes) {
     int voters = 0, working = 0, copies = 0;
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
@@ -142,8 +154,11 @@ static struct redundancy redundancy_of(struct disaster *d, const struct raft_con
         }
     }
     const int spare = MAX(working - voters / 2 - 1, 0);
+    const int most_in_zone = most_voters_in_zone(d, config);
     return (struct redundancy){.spare = spare,
                                .has_second_copy = copies > 1,
+                               .survives_zone = most_in_zone <= spare,
+                               .has_second_zone = most_in_zone < voters && working == voters,
                                .survives_machine =
                                    spare > 0 && (int)machines_most_voters(&d->stage.swarm, config) <= spare,
                                .voters = (unsigned)voters};
@@ -151,13 +166,19 @@ static struct redundancy redundancy_of(struct disaster *d, const struct raft_con
 
 struct redundancy household_redundancy(struct disaster *d, uint64_t margin_bytes) {
     const struct raft_checker *checker = d->stage.swarm.raft_checker;
-    struct redundancy least = {
-        .spare = RAFT_REPLICAS_MAX, .has_second_copy = true, .survives_machine = true, .voters = RAFT_REPLICAS_MAX};
+    struct redundancy least = {.spare = RAFT_REPLICAS_MAX,
+                               .has_second_copy = true,
+                               .survives_machine = true,
+                               .survives_zone = true,
+                               .has_second_zone = true,
+                               .voters = RAFT_REPLICAS_MAX};
     for (uint32_t group = 0; group < checker->groups; group++) {
         const struct redundancy own = redundancy_of(d, checker_config(checker, group), margin_bytes);
         least.spare = MIN(least.spare, own.spare);
         least.has_second_copy &= own.has_second_copy;
         least.survives_machine &= own.survives_machine;
+        least.survives_zone &= own.survives_zone;
+        least.has_second_zone &= own.has_second_zone;
         least.voters = MIN(least.voters, own.voters);
     }
     return least;
@@ -172,21 +193,28 @@ struct redundancy household_possible(struct disaster *d) {
     return (struct redundancy){.spare = (copies - 1) / 2, .has_second_copy = copies > 1};
 }
 
+static bool reaches(struct redundancy now, struct redundancy wanted) {
+    if (now.survives_zone < wanted.survives_zone || now.has_second_zone < wanted.has_second_zone) {
+        return false;
+    }
+    return now.spare >= wanted.spare && now.has_second_copy >= wanted.has_second_copy &&
+           now.survives_machine >= wanted.survives_machine && now.voters >= wanted.voters;
+}
+
 bool household_await(struct disaster *d, struct redundancy wanted) {
     d->stage.checking = RUN_TOLERANCE;
     for (int second = 0; second < AWAIT_SECONDS; second++) {
-        const struct redundancy now = household_redundancy(d, 0);
-        if (now.spare >= wanted.spare && now.has_second_copy >= wanted.has_second_copy &&
-            now.survives_machine >= wanted.survives_machine && now.voters >= wanted.voters) {
+        if (reaches(household_redundancy(d, 0), wanted)) {
             return true;
         }
         if (!console_wait(d, 1)) {
             return false;
         }
     }
-    return stage_fail(&d->stage, "the swarm could have %u voters, %d to spare%s%s", wanted.voters, wanted.spare,
+    return stage_fail(&d->stage, "the swarm could have %u voters, %d to spare%s%s%s%s", wanted.voters, wanted.spare,
                       wanted.has_second_copy ? ", two copies" : "",
-                      wanted.survives_machine ? ", and a machine to spare" : "");
+                      wanted.survives_machine ? ", a machine to spare" : "",
+                      wanted.has_second_zone ? ", two zones" : "", wanted.survives_zone ? ", a zone to spare" : "");
 }
 
 /* Only puts that the oldest hosts have the space for may cost a copy, and the copies of those hosts must remain. */

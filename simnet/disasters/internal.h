@@ -101,7 +101,8 @@ bool household_play(struct disaster *d);
 struct redundancy { /* of the weakest group; a full disk does not count */
     int spare;      /* voters that may fail */
     bool has_second_copy;
-    bool survives_machine;
+    bool survives_machine, survives_zone;
+    bool has_second_zone;
     unsigned voters; /* including the full ones */
 };
 /* A disk counts as full if `margin_bytes` more would fill it. */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "node/store/disk_budget.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
@@ -10,6 +11,7 @@
 #define BITS 4
 #define ARCS (1u << BITS)
 #define SMALL_BYTES ((uint64_t)32 << 20)
+#define WITNESS_FREE_BYTES ((uint64_t)4 << 20)
 #define FILE_BYTES 400000
 #define FILES 75 /* more than a small disk holds */
 #define PAUSE_MS 300
@@ -88,5 +90,15 @@ void scenario_limit_second(struct script *s) {
     join_with(d, 2, SMALL_BYTES / 2);
     script_expect(s, fill(d, FILES * 2 / 3) == 0, "a put fails that the founder has the space for");
     script_expect(s, count_votes(d, 2) >= ARCS / 4, "the second node gives up arcs that fit");
+    enlarge_and_end(d);
+}
+
+void scenario_limit_witness(struct script *s) {
+    struct sim_fixture *d = found(s, 3);
+    join_with(d, 2, SMALL_BYTES / 2);
+    swarm_node(&d->stage.swarm, 3)->role = MEMBER_WITNESS;
+    join_with(d, 3, SMALL_BYTES / 2);
+    sim_disk_fill(fixture_host(d, 3), disk_budget_reserve(SMALL_BYTES / 2) + WITNESS_FREE_BYTES);
+    script_expect(s, fill(d, FILES * 2 / 3) == 0, "a put fails that the founder has the space for");
     enlarge_and_end(d);
 }

@@ -149,6 +149,42 @@ void scenario_host_moves(struct script *s) {
     fixture_end(d);
 }
 
+/* Host 4 joins the machine and the zone of host 1. The other two must keep every arc. */
+static void join_beside_first(struct sim_fixture *d) {
+    fixture_join(d, 4, 1);
+    script_require(d->script, fixture_ready(d, 4, MOVED_MS), "the new node starts");
+    fixture_run_for(d, 3 * SOON_MS);
+    await_replicas(d, 3);
+    uint32_t gained = 0;
+    for (uint32_t group = 0; group < group_count(d); group++) {
+        const struct raft_config *c = config_of(d, group);
+        const bool has_others = raft_config_find_node(c, number_of(d, 2)) && raft_config_find_node(c, number_of(d, 3));
+        script_expect(d->script, has_others, "a join gives one machine or zone two voters of group %" PRIu32, group);
+        gained += raft_config_find_node(c, number_of(d, 4)) != NULL;
+    }
+    script_expect(d->script, gained > 0, "the new node gets no arc");
+    fixture_end(d);
+}
+
+void scenario_join_large_zone(struct script *s) {
+    const struct fixture_options options = {.nodes = 4, .founders = 3, .bits = 5, .small_disks = 3};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    swarm_of(d)->zones = 3;
+    for (uint32_t host = 1; host <= 3; host++) {
+        struct member_settings settings = {.which = SETTING_ZONE};
+        (void)snprintf(settings.zone, sizeof(settings.zone), "zone-%" PRIu32, host % 3);
+        script_expect(s, fixture_set(d, 1, number_of(d, host), &settings) == 0, "a zone cannot be set");
+    }
+    join_beside_first(d);
+}
+
+void scenario_join_shared_host(struct script *s) {
+    const struct fixture_options options = {.nodes = 4, .founders = 3, .bits = 5, .machines = 3};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    swarm_node(swarm_of(d), 4)->role = MEMBER_PART_TIME;
+    join_beside_first(d);
+}
+
 /* Hosts 1 and 5 share a machine. The second is marked out without the pause that separates two failure domains. */
 static void lose_machine(struct script *s, uint32_t nodes, uint32_t replicas) {
     const struct fixture_options options = {

@@ -471,6 +471,8 @@
     X(shard_lost, "shard-lost", "three nodes that lose their shards one after the other")                              \
     X(host_lost, "host-lost", "four nodes on three machines, each of which fails in turn")                             \
     X(host_moves, "host-moves", "replicas that move between nodes of shared machines")                                 \
+    X(join_large_zone, "join-large-zone", "I22, a large node joins one of three zones")                                \
+    X(join_shared_host, "join-shared-host", "I22, a part-time node joins on the machine of a steady one")              \
     X(host_out, "host-out", "a machine with two nodes that stays away")                                                \
     X(host_out_wide, "host-out-wide", "the same if it holds two of an arc's six replicas")                             \
     X(host_upgrade, "host-upgrade", "I16, nodes that share a machine, before and after an upgrade")                    \
@@ -480,6 +482,7 @@
     X(limit_zones, "limit-zones", "a full node keeps the arcs that would lose a zone without it")                      \
     X(limit_founder, "limit-founder", "I22, a full founder keeps its copies beside a larger node")                     \
     X(limit_second, "limit-second", "I22, a second node of half the size refuses no put")                              \
+    X(limit_witness, "limit-witness", "I22, a small witness does not postpone the limit of a second node")             \
     X(replica_count_space, "replica-count-space", "more replicas than one disk can hold")                              \
     X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                    \
     X(drain_needs_host, "drain-needs-host",                                                                            \

@@ -286,6 +286,11 @@ static inline void sample_members(struct samples *s) {
     row = sample_member_max();
     member_row_encode(&row, &s->buf);
     sample_done(s, "peer", "member-row", "max", 0);
+    row = sample_member(2);
+    row.fit = (struct member_fit){
+        .space = 1 << 30, .is_limited = true, .arcs_max = 9, .host_strength = 2, .zone_strength = 1};
+    member_row_encode(&row, &s->buf);
+    sample_done(s, "peer", "member-row", "fit", 0);
     members_request_encode(&(const struct members_request){UINT64_MAX}, &s->buf);
     sample_done(s, "peer", "members-request", "max", 0);
     row = sample_member(2);
