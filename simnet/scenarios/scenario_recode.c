@@ -21,11 +21,13 @@
 #define PAUSED_MS 30000
 #define CHANGE_MS 400000
 #define OUT_MS 8000
+#define MACHINE_LOSSES 9
 #define PEAK_PERCENT 180 /* of the space at the start; decoding everything takes 400 */
 
 struct recoded_swarm {
     struct sim_fixture *sim_fixture;
     struct digest digests[FILES];
+    const struct fixture_call *puts[FILES];
     uint32_t count;
     uint64_t first_bytes, peak_bytes; /* on all disks */
     uint64_t capacity;
@@ -60,7 +62,9 @@ static void fill_swarm(struct script *s, struct fixture_options options, uint32_
     set_capacities(out, CAPACITY);
     coded_set_class(out->sim_fixture, STORAGE_CODED, 0);
     for (uint32_t i = 0; i < files; i++) {
-        out->digests[i] = coded_put(out->sim_fixture).digest;
+        const struct coded_file file = coded_put(out->sim_fixture);
+        out->digests[i] = file.digest;
+        out->puts[i] = file.put;
     }
     fixture_run_for(out->sim_fixture, 5000);
     out->first_bytes = used_bytes(out);
@@ -193,6 +197,38 @@ void scenario_recode_dead_node(struct script *s) {
     fixture_crash(r.sim_fixture, 8, SIM_CRASH_POWER);
     await_files(&r, 6);
     expect_peak(&r, r.first_bytes);
+    fixture_end(r.sim_fixture);
+}
+
+/* Hosts m and m + 3 share a machine. */
+static void read_without_machine(struct recoded_swarm *r, uint32_t machine) {
+    struct sim_fixture *d = r->sim_fixture;
+    fixture_crash(d, machine, SIM_CRASH_POWER);
+    fixture_crash(d, machine + 3, SIM_CRASH_POWER);
+    for (uint32_t i = 0; i < r->count && !d->script->failed; i++) {
+        const int rc = fixture_get(d, machine % 3 + 1, r->puts[i]->request.name);
+        script_expect(d->script, rc == 0, "a get fails without machine %" PRIu32 ": %s", machine, err_name(rc));
+    }
+    for (uint32_t host = machine; host <= 6; host += 3) {
+        fixture_start(d, host);
+        script_expect(d->script, fixture_ready(d, host, PAUSED_MS), "node %" PRIu32 " does not start", host);
+    }
+}
+
+static void change_beside_losses(struct recoded_swarm *r, uint32_t replicas) {
+    set_replicas(r, replicas);
+    for (uint32_t loss = 0; loss < MACHINE_LOSSES; loss++) {
+        fixture_run_for(r->sim_fixture, LOOK_MS * (uint64_t)(1 + 3 * loss));
+        read_without_machine(r, loss % 3 + 1);
+    }
+    await_files(r, replicas);
+}
+
+void scenario_recode_host_lost(struct script *s) {
+    struct recoded_swarm r;
+    fill_swarm(s, (struct fixture_options){.nodes = 6, .bits = ARC_BITS, .replicas = 3}, FILES / 3, &r);
+    change_beside_losses(&r, 6);
+    change_beside_losses(&r, 3);
     fixture_end(r.sim_fixture);
 }
 

@@ -16,6 +16,7 @@
 #include "simnet/swarm/programs.h"
 #include "simnet/judges/quorum.h"
 #include "simnet/swarm/copies.h"
+#include "simnet/swarm/steps.h"
 #include "simnet/world/sim.h"
 
 /* ---- setup ------------------------------------------------------------------------------------------------------- */
@@ -498,6 +499,19 @@ static const char *check_counting(struct raft_checker *w, uint32_t group, const 
     return durable ? NULL : "an entry is committed that no quorum has on disk";
 }
 
+/* The removal of a voter that has lost its replica is no planned step. */
+static const char *check_step(struct raft_checker *w, uint32_t host, uint32_t group, const struct raft_config *joint) {
+    struct durable d = {.raft_checker = w, .config = joint, .group = group};
+    for (const struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {
+        const uint32_t holder = copies_host(w->swarm, row->node);
+        if (holder == 0 || is_elsewhere(w, holder) || checker_lost_writes(w, holder, group, row->id) ||
+            is_tombstoned(&d, row->id)) {
+            return NULL;
+        }
+    }
+    return steps_check(w->swarm, host, group, joint);
+}
+
 static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_summary *now,
                                 const struct raft_status *st, uint64_t commit_before) {
     struct ledger *l = &w->ledgers[group];
@@ -516,6 +530,11 @@ static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t 
     if (!wrong && v->leading && again && v->commit > commit_before) {
         wrong = check_counting(w, group, now->raft, v->commit, st->term);
     }
+    const struct raft_config *config = raft_config(now->raft);
+    if (!wrong && v->leading && again && config->index > v->led_config && raft_config_joint(config)) {
+        wrong = check_step(w, host, group, config);
+    }
+    v->led_config = config->index;
     return wrong;
 }
 

@@ -5,7 +5,7 @@
  * - A term has one leader, whose votes are on a quorum's disks, and which has all entries committed in earlier terms.
  * - A leader commits by counting only entries of its own term that are durable on a quorum.
  * - Logs match, and committed entries never change, even across restarts.
- * - Configurations form one chain.
+ * - Configurations form one chain, in which no planned step is weaker than its start and its goal (steps.h).
  * - Terms never decrease, and votes never change.
  * - A tombstoned replica id never runs again.
  * - Replicas with the same applied index have identical state.
@@ -22,6 +22,7 @@
 struct checker_view { /* The last observation of one replica since its node's start. */
     uint64_t replica; /* 0 if not seen yet. */
     uint64_t steps, led_term;
+    uint64_t led_config; /* The index of its configuration when it was last seen as a leader. */
     uint64_t base, commit;
     uint64_t last, last_term; /* The last log entry checked. */
     struct raft_hard hard;

@@ -1,4 +1,4 @@
-/* The conditions that shards and witnesses set for a change of a group's configuration. */
+/* The conditions that shards, witnesses, hosts and zones set for a change of a group's configuration. */
 #ifndef SHOAL_GROUPS_GUARDS_H
 #define SHOAL_GROUPS_GUARDS_H
 
@@ -16,6 +16,10 @@ bool replica_is_given_up(const struct replica *r, const struct raft_replica *row
 bool replica_is_destroyed(const struct replica *r, const struct raft_replica *row); /* Its chunks are lost for good. */
 /* Returns whether the joint configuration may be left. Requires shard_guard_ready. */
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
+
+/* domain_guard.c, for the leader of a configuration that is not joint. `leaving` is one of its rows, or NULL. */
+bool domain_guard_may_swap(const struct replica *r, uint32_t arriving, const struct raft_replica *leaving);
+bool domain_guard_may_enter(const struct replica *r, const struct raft_config *joint);
 
 /* recoding.c, for a leader. */
 bool recoding_defers_growth(const struct replica *r); /* Whether the group must wait for its turn to gain a voter. */

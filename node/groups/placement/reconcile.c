@@ -6,6 +6,9 @@
  * the same step. Once a majority of the new voters holds all chunks, the group leaves the joint configuration, and the
  * leader sends a removal request to the old replica.
  *
+ * If such a step would survive less than both the present voters and the placement, the group prepares all missing
+ * learners, and reaches the placement in one joint configuration (I24).
+ *
  * A voter that its own node has tombstoned is removed first, and then replaced in the same way under a new id. If a
  * voter is draining and the missing nodes of the placement are unreachable, a substitute becomes the learner.
  *
@@ -122,7 +125,7 @@ static void forget_removed(struct replica *r, uint64_t id) {
 
 /* ---- leaving a joint configuration ------------------------------------------------------------------------------ */
 
-_Static_assert(RAFT_REPLICAS_MAX <= 32, "a row has a bit in move.whole");
+_Static_assert(RAFT_REPLICAS_MAX <= 16, "a row has a bit in move.whole and in move.prepared");
 
 /* Records that a replica holds all chunks, unless the configuration has changed since the request. */
 static void note_whole(struct replica *r, uint64_t id) {
@@ -223,6 +226,7 @@ static bool propose(struct replica *r, const struct raft_config *config) {
         return false;
     }
     CHECK(raft_config_check(config) == 0);
+    r->move.prepared = 0;
     struct raft_event ev = {.kind = RAFT_EV_CONFIG, .config = config};
     return replica_step(r, &ev) == 0;
 }
@@ -398,22 +402,16 @@ static bool promotion_lacks_space(const struct replica *r, const struct raft_rep
     return groups_member_state(r->groups, leaving->node) == MEMBER_UP;
 }
 
-/* Takes the learner's next step: drop it, create its replica, wait for its log and its chunks, or promote it. */
-static void advance_learner(struct replica *r, const struct raft_status *status, const struct raft_config *config,
-                            const struct raft_replica *learner, const struct goal *goal) {
+/* Returns whether the learner may get a vote. If not, it creates the replica, or waits for its log and its chunks. */
+static bool prepare_learner(struct replica *r, const struct raft_status *status, const struct raft_replica *learner) {
     const struct raft_progress *progress = replica_progress_of(status, learner->id);
     bool inactive = !progress || !progress->active;
-    if (!is_wanted(r, config, goal, learner->node) || is_unusable(r, status, learner->id) ||
-        learner_blocks_others(r, config, learner, goal)) {
-        (void)drop_learner(r, config, learner); /* A tombstone is permanent, so a new learner gets another id. */
-        return;
-    }
     if (r->move.created != learner->id || inactive) {
-        send_request(r, learner->node, OP_REPLICA_CREATE, learner->id, config->index);
-        return;
+        send_request(r, learner->node, OP_REPLICA_CREATE, learner->id, raft_config(r->raft)->index);
+        return false;
     }
     if (!replica_caught_up(status, learner->id)) {
-        return;
+        return false;
     }
 
     /* Fix the index for the check of the chunks once, so that further writes cannot postpone the promotion. */
@@ -424,9 +422,20 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
     }
     if (!r->move.complete) {
         send_request(r, learner->node, OP_REPLICA_CHUNKS, learner->id, r->move.decided_at);
+        return false;
+    }
+    return shard_guard_may_promote(r, learner);
+}
+
+/* Takes the learner's next step: drop it, prepare it, or promote it. */
+static void advance_learner(struct replica *r, const struct raft_status *status, const struct raft_config *config,
+                            const struct raft_replica *learner, const struct goal *goal) {
+    if (!is_wanted(r, config, goal, learner->node) || is_unusable(r, status, learner->id) ||
+        learner_blocks_others(r, config, learner, goal)) {
+        (void)drop_learner(r, config, learner); /* A tombstone is permanent, so a new learner gets another id. */
         return;
     }
-    if (!shard_guard_may_promote(r, learner)) {
+    if (!prepare_learner(r, status, learner)) {
         return;
     }
     const struct raft_replica *leaving = replaced_voter(r, config, goal, learner->node);
@@ -434,7 +443,9 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
         return;
     }
     const struct raft_config joint = plan_joint(r, config, learner->id, leaving ? leaving->id : 0);
-    (void)swap_voters(r, &joint);
+    if (!goal_has(goal, learner->node) || domain_guard_may_enter(r, &joint)) {
+        (void)swap_voters(r, &joint);
+    }
 }
 
 /* Decides when to leave a joint configuration (I6). A chunk referenced before it is on a majority of the old voters,
@@ -618,15 +629,124 @@ static bool removal_lacks_space(const struct replica *r, const struct raft_confi
     return 2 * full >= staying;
 }
 
+static enum replica_progress drop_voters(struct replica *r, const struct raft_config *joint,
+                                         const struct raft_replica *leaving, bool may_start) {
+    if (recoding_defers_removal(r) || !shard_guard_may_drop(r, joint) || removal_lacks_space(r, joint, leaving)) {
+        return WAITING;
+    }
+    return begin_removal(r, joint, may_start);
+}
+
+/* ---- reaching the placement in one change ------------------------------------------------------------------------ */
+
+static bool has_vote(const struct raft_config *config, uint32_t node) {
+    const struct raft_replica *row = raft_config_find_node(config, node);
+    return row && (row->flags & RAFT_VOTER);
+}
+
+/* Whether a single step that could come next would weaken the group. */
+static bool needs_direct_change(const struct replica *r, const struct raft_config *config, const struct goal *goal) {
+    bool is_missing = false;
+    for (unsigned i = 0; i < goal->count; i++) {
+        const uint32_t node = goal->nodes[i];
+        if (has_vote(config, node)) {
+            continue;
+        }
+        is_missing = true;
+        if (roles_may_arrive(r, node) && !domain_guard_may_swap(r, node, replaced_voter(r, config, goal, node))) {
+            return true;
+        }
+    }
+    const struct raft_replica *extra = surplus_voter(r, config, goal, 0);
+    if (is_missing || !extra) {
+        return false;
+    }
+    const struct raft_config joint = plan_removal(r, config, extra->id);
+    return !domain_guard_may_enter(r, &joint);
+}
+
+static struct raft_config plan_direct(const struct replica *r, const struct raft_config *now, const struct goal *goal) {
+    struct raft_config joint = *now;
+    for (struct raft_replica *row = joint.replicas; row < joint.replicas + joint.count; row++) {
+        const bool voted = row->flags & RAFT_VOTER;
+        if (goal_has(goal, row->node)) {
+            row->flags = voted ? RAFT_VOTER | RAFT_VOTER_OLD : RAFT_VOTER;
+        } else if (voted) {
+            const bool stays = roles_places_learner(r->groups, r->group, row->node);
+            row->flags = stays ? RAFT_VOTER_OLD | RAFT_LEARNER : RAFT_VOTER_OLD;
+        }
+    }
+    return joint;
+}
+
+/* Returns a learner that the direct change cannot use, or NULL. */
+static const struct raft_replica *useless_learner(const struct replica *r, const struct raft_status *status,
+                                                  const struct raft_config *config, const struct goal *goal) {
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        const bool is_kept = goal_has(goal, row->node) || roles_is_lasting_learner(r->groups, row->node, row->flags);
+        if (row->flags == RAFT_LEARNER && (!is_kept || is_unusable(r, status, row->id))) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+/* Prepares the learners one after another, and returns SETTLED once all of them may get a vote. */
+static enum replica_progress prepare_learners(struct replica *r, const struct raft_status *status,
+                                              const struct raft_config *config, const struct goal *goal) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
+        if (row->flags != RAFT_LEARNER || !goal_has(goal, row->node)) {
+            continue;
+        }
+        const enum learner_state state = learner_state_of(r->groups, row->node);
+        if (state == LEARNER_UNREACHABLE || is_full(r->groups, row->node)) {
+            return WAITING;
+        }
+        if (!(r->move.prepared & 1u << i) && !prepare_learner(r, status, row)) {
+            return state == LEARNER_ADVANCES ? MOVING : WAITING;
+        }
+        r->move.prepared |= (uint16_t)(1u << i);
+    }
+    return SETTLED;
+}
+
+static enum replica_progress step_directly(struct replica *r, const struct raft_status *status,
+                                           const struct raft_config *config, const struct goal *goal, bool may_start) {
+    const struct raft_replica *useless = useless_learner(r, status, config, goal);
+    if (useless) {
+        return drop_learner(r, config, useless) ? MOVING : WAITING;
+    }
+    const enum replica_progress learners = prepare_learners(r, status, config, goal);
+    if (learners != SETTLED) {
+        return learners;
+    }
+
+    const bool has_begun = r->move.prepared != 0;
+    for (unsigned i = 0; i < goal->count; i++) {
+        if (raft_config_find_node(config, goal->nodes[i])) {
+            continue;
+        }
+        if (!peers_alive(r->groups->params.peers, goal->nodes[i]) || (!has_begun && defers_addition(r, config))) {
+            return WAITING;
+        }
+        return begin_addition(r, config, goal->nodes[i], may_start || has_begun);
+    }
+
+    const struct raft_config joint = plan_direct(r, config, goal);
+    if (voter_count(config) > goal->count) {
+        return drop_voters(r, &joint, surplus_voter(r, config, goal, 0), may_start);
+    }
+    return swap_voters(r, &joint) ? MOVING : WAITING;
+}
+
+/* ---- the next step ----------------------------------------------------------------------------------------------- */
+
 static enum replica_progress step_voters(struct replica *r, const struct raft_status *status, bool may_start) {
     const struct raft_config *config = raft_config(r->raft);
     const struct goal goal = goal_of(r);
     const struct raft_replica *learner = moving_learner(r, config, &goal);
     uint32_t missing = 0;
-    if (!learner) {
-        r->move.deciding = 0; /* The same replica may be promoted much later, and needs a new check then. */
-    }
-
     const enum learner_state state = learner ? learner_state_of(r->groups, learner->node) : LEARNER_UNREACHABLE;
     if (state != LEARNER_ADVANCES) {
         /* Only one request can be outstanding. A learner that advances goes first: a removed node may never respond. */
@@ -638,6 +758,9 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
         const struct raft_config joint = plan_joint(r, config, 0, dead->id);
         return begin_removal(r, &joint, may_start);
     }
+    if (needs_direct_change(r, config, &goal)) {
+        return step_directly(r, status, config, &goal, may_start);
+    }
     if (learner) {
         const uint64_t config_index = config->index;
         advance_learner(r, status, config, learner, &goal);
@@ -646,6 +769,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
         }
         return state == LEARNER_UNREACHABLE ? WAITING : MOVING;
     }
+    r->move.deciding = 0; /* The same replica may be promoted much later, and needs a new check then. */
     if (goal_missing(r, config, &goal, &missing)) {
         if (missing == 0) {
             missing = substitute(r, config, &goal);
@@ -659,10 +783,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
     const struct raft_replica *extra = surplus_voter(r, config, &goal, 0);
     if (extra && voter_count(config) > goal.count) {
         const struct raft_config joint = plan_removal(r, config, extra->id);
-        if (recoding_defers_removal(r) || !shard_guard_may_drop(r, &joint) || removal_lacks_space(r, &joint, extra)) {
-            return WAITING;
-        }
-        return begin_removal(r, &joint, may_start);
+        return drop_voters(r, &joint, extra, may_start);
     }
     return r->move.removed_count ? WAITING : SETTLED;
 }

@@ -1,0 +1,57 @@
+/* Keeps a planned change of voters from surviving fewer lost hosts or zones than both its start and its goal (I24).
+ * Three voters on three hosts survive the loss of one host, and so do five, but four do not. */
+#include "crypto/minmax.h"
+#include "dht/domains.h"
+#include "node/groups/internal.h"
+#include "node/groups/placement/guards_internal.h"
+
+struct voter_nodes {
+    uint32_t nodes[RAFT_REPLICAS_MAX + 1];
+    unsigned count;
+};
+
+static struct voter_nodes voters_without(const struct raft_config *config, const struct raft_replica *leaving) {
+    struct voter_nodes voters = {0};
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if ((row->flags & RAFT_VOTER) && row != leaving) {
+            voters.nodes[voters.count++] = row->node;
+        }
+    }
+    return voters;
+}
+
+/* A group that has lost a voter needs any copy that it can get. Leaders before protocol 12 move one voter at a time. */
+static bool is_planned(const struct replica *r) {
+    const struct raft_config *config = raft_config(r->raft);
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if ((row->flags & RAFT_VOTER) && replica_is_given_up(r, row)) {
+            return false;
+        }
+    }
+    return groups_has_feature(r->groups, FEATURE_RECODING);
+}
+
+static bool is_weaker(const struct replica *r, const struct voter_nodes *next, enum domain_kind kind) {
+    const struct members *members = r->groups->members;
+    const struct voter_nodes now = voters_without(raft_config(r->raft), NULL);
+    const uint32_t *placed = NULL;
+    const unsigned placed_count = groups_placed(r->groups, r->group, &placed);
+    const unsigned at_start = domains_strength(members, kind, now.nodes, now.count);
+    const unsigned at_goal = domains_strength(members, kind, placed, placed_count);
+    return domains_strength(members, kind, next->nodes, next->count) < MIN(at_start, at_goal);
+}
+
+static bool weakens(const struct replica *r, const struct voter_nodes *next) {
+    return is_planned(r) && (is_weaker(r, next, DOMAIN_HOST) || is_weaker(r, next, DOMAIN_ZONE));
+}
+
+bool domain_guard_may_swap(const struct replica *r, uint32_t arriving, const struct raft_replica *leaving) {
+    struct voter_nodes next = voters_without(raft_config(r->raft), leaving);
+    next.nodes[next.count++] = arriving;
+    return !weakens(r, &next);
+}
+
+bool domain_guard_may_enter(const struct replica *r, const struct raft_config *joint) {
+    const struct voter_nodes next = voters_without(joint, NULL);
+    return !weakens(r, &next);
+}
