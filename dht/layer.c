@@ -72,6 +72,11 @@ struct kept_strengths {
     unsigned host, zone;
 };
 
+static struct kept_strengths kept_strengths_of(const struct members *members) {
+    return (struct kept_strengths){members, domains_strength_to_keep(members, DOMAIN_HOST),
+                                   domains_strength_to_keep(members, DOMAIN_ZONE)};
+}
+
 static bool is_strong(const struct kept_strengths *kept, const uint32_t *list, unsigned length) {
     return domains_strength(kept->members, DOMAIN_HOST, list, length) >= kept->host &&
            domains_strength(kept->members, DOMAIN_ZONE, list, length) >= kept->zone;
@@ -130,8 +135,7 @@ static int fill_lists(struct layer *layer, const struct members *members) {
         goto done;
     }
 
-    const struct kept_strengths kept = {members, domains_strength_to_keep(members, DOMAIN_HOST),
-                                        domains_strength_to_keep(members, DOMAIN_ZONE)};
+    const struct kept_strengths kept = kept_strengths_of(members);
     for (size_t arc = 0; arc < arcs; arc++) {
         uint32_t *list = layer->nodes + arc * layer->length;
         write_list(seats, &shares, picks + arc * seats->data, list);
@@ -151,9 +155,7 @@ done:
     return rc;
 }
 
-int layer_new(const struct members *members, unsigned bits, unsigned replicas, struct layer **ret_layer) {
-    struct seats seats;
-    seats_init(&seats, members, replicas, 0);
+static int new_for_seats(const struct members *members, unsigned bits, struct seats seats, struct layer **ret_layer) {
     unsigned length = seats_voters(&seats);
     struct layer *layer = calloc(1, sizeof(*layer) + ((size_t)length << bits) * sizeof(layer->nodes[0]));
     if (!layer) {
@@ -167,6 +169,55 @@ int layer_new(const struct members *members, unsigned bits, unsigned replicas, s
             free(layer);
             return rc;
         }
+    }
+    *ret_layer = layer;
+    return 0;
+}
+
+static bool is_strong_layer(const struct layer *layer, const struct members *members) {
+    const struct kept_strengths kept = kept_strengths_of(members);
+    for (size_t arc = 0; arc < (size_t)1 << layer->bits; arc++) {
+        if (!is_strong(&kept, layer->nodes + arc * layer->length, layer->length)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Replaces *layer if the rule gives as many voters, and only its lists are strong. */
+static int try_rule(const struct members *members, unsigned replicas, struct seat_rule rule, struct layer **layer) {
+    struct seats seats;
+    struct layer *other = NULL;
+    seats_init(&seats, members, replicas, rule);
+    if (seats_voters(&seats) != (*layer)->length || is_strong_layer(*layer, members)) {
+        return 0;
+    }
+    TRY(new_for_seats(members, (*layer)->bits, seats, &other));
+    if (!is_strong_layer(other, members)) {
+        free(other);
+        return 0;
+    }
+    free(*layer);
+    *layer = other;
+    return 0;
+}
+
+/* A new witness or steady node must not take the seat of a node in another host or zone that the arcs need (I22). */
+int layer_new(const struct members *members, unsigned bits, unsigned replicas, struct layer **ret_layer) {
+    struct seats seats;
+    struct layer *layer = NULL;
+    int rc = 0;
+    seats_init(&seats, members, replicas, (struct seat_rule){0});
+    TRY(new_for_seats(members, bits, seats, &layer));
+    if (seats.witness != 0) {
+        rc = try_rule(members, replicas, (struct seat_rule){.bars_witness = true}, &layer);
+    }
+    for (unsigned ceded = 1; ceded < replicas && rc == 0; ceded++) {
+        rc = try_rule(members, replicas, (struct seat_rule){.ceded = ceded}, &layer);
+    }
+    if (rc != 0) {
+        free(layer);
+        return rc;
     }
     *ret_layer = layer;
     return 0;

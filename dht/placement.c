@@ -236,6 +236,6 @@ unsigned placement_learners(const struct placement *p, uint32_t arc, const uint3
 
 unsigned placement_voters_without(const struct members *members, unsigned replicas, uint32_t node) {
     struct seats seats;
-    seats_init(&seats, members, replicas, node);
+    seats_init(&seats, members, replicas, (struct seat_rule){.without = node});
     return seats_voters(&seats);
 }

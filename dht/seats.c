@@ -72,8 +72,8 @@ static void keep_witness(struct seats *s, const struct member *witness) {
     }
 }
 
-void seats_init(struct seats *s, const struct members *members, unsigned replicas, uint32_t without) {
-    *s = (struct seats){.without = without, .main_role = MEMBER_STEADY};
+void seats_init(struct seats *s, const struct members *members, unsigned replicas, struct seat_rule rule) {
+    *s = (struct seats){.without = rule.without, .main_role = MEMBER_STEADY};
     uint32_t witness = 0;
     uint32_t counts[MEMBER_ROLES] = {[MEMBER_STEADY] = find_role(s, members, MEMBER_STEADY, 0, NULL),
                                      [MEMBER_PART_TIME] =
@@ -90,11 +90,13 @@ void seats_init(struct seats *s, const struct members *members, unsigned replica
     const uint32_t part_time = counts[MEMBER_PART_TIME];
 
     unsigned witnesses = 0;
-    if (counts[MEMBER_WITNESS] > 0 && witness_helps(steady, count_hosts(s, members), part_time, replicas)) {
+    const unsigned seated = (unsigned)MAX(saturating_sub(MIN(steady, replicas), rule.ceded), 1);
+    const bool has_witness = counts[MEMBER_WITNESS] > 0 && !rule.bars_witness;
+    if (has_witness && witness_helps(seated, count_hosts(s, members), part_time, replicas)) {
         s->witness = witness;
         witnesses = 1;
     }
-    const unsigned always_on = MIN(steady + witnesses, replicas);
+    const unsigned always_on = MIN(seated + witnesses, replicas);
     s->part_time = fill_vacancies(always_on, part_time, replicas);
     s->data = always_on - witnesses + s->part_time;
     if (witnesses == 0 && always_on == replicas && replicas >= TOLERANT_VOTERS_MIN) {

@@ -15,7 +15,14 @@ struct seats {
     uint32_t learners[PLACEMENT_REPLICAS_MAX]; /* the nodes that copy every arc without a vote */
 };
 
-void seats_init(struct seats *s, const struct members *members, unsigned replicas, uint32_t without);
+/* Deviations from the usual seats. */
+struct seat_rule {
+    uint32_t without; /* as in struct seats */
+    bool bars_witness;
+    unsigned ceded; /* seats that the steady nodes could fill, but leave to the other roles */
+};
+
+void seats_init(struct seats *s, const struct members *members, unsigned replicas, struct seat_rule rule);
 unsigned seats_voters(const struct seats *s);
 bool seats_has_bidder(const struct seats *s, const struct member *row);
 

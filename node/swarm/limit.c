@@ -116,14 +116,29 @@ static bool try_limit(struct space_survey *s, const struct limit_request *reques
 
 /* ---- the older members ------------------------------------------------------------------------------------------- */
 
+static uint64_t free_bytes_of(const struct surveyed_node *node) {
+    return saturating_sub(node->disk.space_bytes, node->disk.used_bytes);
+}
+
+/* The most that clients can store on one node before this node looks again. */
+static uint64_t burst_bytes_of(const struct space_survey *s) {
+    uint64_t most = 0;
+    for (uint32_t node = 1; node < s->size; node++) {
+        if (s->nodes[node].placed > 0) {
+            most = MAX(most, free_bytes_of(&s->nodes[node]));
+        }
+    }
+    return MIN(most, BURST_BYTES);
+}
+
 /* A witness stores every chunk that a full voter refuses, so one burst of writes can fill it. */
-static bool is_soon_full(const struct space_survey *s, uint32_t node, uint64_t arc_bytes) {
+static bool is_soon_full(const struct space_survey *s, uint32_t node, uint64_t arc_bytes, uint64_t burst_bytes) {
     const struct surveyed_node *voter = &s->nodes[node];
     if (is_nearly_full(voter)) {
         return true;
     }
     if (groups_is_witness(s->roster->params.groups, node)) {
-        return voter->disk.used_bytes + BURST_BYTES > voter->disk.space_bytes;
+        return free_bytes_of(voter) < burst_bytes;
     }
     return arcs_that_fit(voter, arc_bytes) < voter->placed;
 }
@@ -131,12 +146,13 @@ static bool is_soon_full(const struct space_survey *s, uint32_t node, uint64_t a
 /* Whether this node votes in an arc that has no majority of steady voters or witnesses with space once it is full. */
 static bool stops_writes(const struct space_survey *s, uint64_t arc_bytes) {
     const uint32_t self = s->roster->swarm.self;
+    const uint64_t burst_bytes = burst_bytes_of(s);
     for (uint32_t arc = 0; arc < s->arcs; arc++) {
         const uint32_t *voters = NULL;
         const unsigned count = placement_of(s->roster->placement, arc, &voters);
         unsigned full = 0;
         for (unsigned k = 0; k < count; k++) {
-            const bool is_full = is_soon_full(s, voters[k], arc_bytes);
+            const bool is_full = is_soon_full(s, voters[k], arc_bytes, burst_bytes);
             const bool may_sleep = groups_member_role(s->roster->params.groups, voters[k]) == MEMBER_PART_TIME;
             full += voters[k] == self || is_full || may_sleep;
         }

@@ -1,6 +1,7 @@
 /* A join keeps the strength that the arcs have against the loss of hosts and zones (I22). */
 #include <stdio.h>
 
+#include "crypto/count_of.h"
 #include "dht/domains.h"
 #include "dht/mix_internal.h"
 #include "dht/placement.h"
@@ -55,6 +56,8 @@ static struct member_fit strengths_of(const struct members *table) {
 
 /* Returns how many joins weaken an arc. */
 static unsigned count_weakening_joins(uint64_t seed, bool records_strengths) {
+    static const enum member_role roles[] = {MEMBER_STEADY,    MEMBER_STEADY,    MEMBER_STEADY,
+                                             MEMBER_PART_TIME, MEMBER_PART_TIME, MEMBER_WITNESS};
     struct members *table = NULL;
     struct member_fit before = {0};
     const uint64_t zones = 2 + mix64(seed) % 3;
@@ -65,7 +68,7 @@ static unsigned count_weakening_joins(uint64_t seed, bool records_strengths) {
         const uint64_t host = draw % 6;
         struct member row = row_of(node, host, host % zones);
         row.capacity *= 1 + (draw >> 8) % 100;
-        row.role = node > 1 && (draw >> 16) % 4 == 0 ? MEMBER_PART_TIME : MEMBER_STEADY;
+        row.role = node > 1 ? roles[(draw >> 16) % COUNT_OF(roles)] : MEMBER_STEADY;
         if (records_strengths) {
             row.fit = before;
         }
