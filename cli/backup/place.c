@@ -4,12 +4,11 @@
 #include "cli/backup/place.h"
 
 #include <fcntl.h>
-#include <mntent.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
+#include "cli/local/datadir_advice.h"
+#include "cli/local/mount_point.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/state_home.h"
@@ -17,35 +16,11 @@
 #include "node/base/codec.h"
 #include "node/system/system.h"
 
-struct backup_place {
-    char path[PATH_MAX]; /* absolute, without symbolic links */
-    size_t mount_size;   /* of its start that is the mount point; 0 for the root */
-};
-
-static bool ends_component(const struct backup_place *place, size_t size) {
+static bool ends_component(const struct mounted_path *place, size_t size) {
     return place->path[size] == '/' || place->path[size] == '\0';
 }
 
-/* It compares devices, because the mount table of a service also has the bind mounts of its sandbox. */
-static bool find_place(const char *path, struct backup_place *out) {
-    char above[PATH_MAX];
-    struct stat own, st;
-    if (!realpath(path, out->path) || stat(out->path, &own) != 0) {
-        return false;
-    }
-    out->mount_size = strlen(out->path);
-    memcpy(above, out->path, out->mount_size + 1);
-    for (char *slash; (slash = strrchr(above, '/')); *slash = '\0') {
-        slash[1] = '\0';
-        if (stat(above, &st) != 0 || st.st_dev != own.st_dev) {
-            break;
-        }
-        out->mount_size = (size_t)(slash - above);
-    }
-    return true;
-}
-
-static void find_note(const struct backup_place *place, size_t mount_size, char out[PATH_MAX]) {
+static void find_note(const struct mounted_path *place, size_t mount_size, char out[PATH_MAX]) {
     char name[HEX_SIZE(DIGEST_SIZE)], suffix[NAME_MAX];
     struct digest digest;
     digest_of(place->path, strlen(place->path), &digest);
@@ -57,8 +32,8 @@ static void find_note(const struct backup_place *place, size_t mount_size, char 
 void place_remember(const char *path, uint64_t began_ms) {
     char note[PATH_MAX];
     uint8_t bytes[sizeof(began_ms)];
-    struct backup_place place;
-    if (!find_place(path, &place)) {
+    struct mounted_path place;
+    if (!mount_point_find(path, &place)) {
         return;
     }
     find_note(&place, place.mount_size, note);
@@ -71,7 +46,7 @@ void place_remember(const char *path, uint64_t began_ms) {
     }
 }
 
-static void check_note(const struct backup_place *place, size_t mount_size, uint64_t newest_ms) {
+static void check_note(const struct mounted_path *place, size_t mount_size, uint64_t newest_ms) {
     char note[PATH_MAX], time[FORMAT_TIME_MAX];
     uint8_t bytes[sizeof(uint64_t)];
     find_note(place, mount_size, note);
@@ -94,36 +69,31 @@ static void check_note(const struct backup_place *place, size_t mount_size, uint
     }
 }
 
-/* This needs no earlier backup. A bind mount may have the device of its parent, so its absence cannot be seen. */
-static void check_fstab(const struct backup_place *place) {
-    FILE *table = setmntent("/etc/fstab", "re");
-    if (!table) {
-        return;
-    }
-    for (const struct mntent *entry; (entry = getmntent(table));) {
-        size_t size = strlen(entry->mnt_dir);
-        if (size > 0 && entry->mnt_dir[size - 1] == '/') {
-            size--;
-        }
-        const bool encloses = strncmp(place->path, entry->mnt_dir, size) == 0 && ends_component(place, size);
-        const bool is_bind = hasmntopt(entry, "bind") || hasmntopt(entry, "rbind");
-        if (encloses && size > place->mount_size && !is_bind) {
-            cli_warning("%s is not on the disk that /etc/fstab has for %s, which is not mounted", place->path,
-                        entry->mnt_dir);
-        }
-    }
-    (void)endmntent(table);
-}
-
 void place_check(const char *path, uint64_t newest_ms) {
-    struct backup_place place;
-    if (!find_place(path, &place)) {
+    char fault[MOUNT_POINT_TEXT_SIZE];
+    struct mounted_path place;
+    if (!mount_point_find(path, &place)) {
         return;
     }
-    check_fstab(&place);
+    if (mount_point_lacks_disk(path, fault)) {
+        cli_warning("%s", fault);
+    }
     for (size_t size = 0; size <= strlen(place.path); size++) {
         if (ends_component(&place, size)) {
             check_note(&place, size, newest_ms);
         }
+    }
+}
+
+void place_check_container(const char *path, bool is_new) {
+    struct mounted_path place;
+    if (!advice_in_container() || !mount_point_find(path, &place)) {
+        return;
+    }
+    if (place.mount_size == 0) {
+        cli_warning("%s is on no volume, so the backup vanishes with this container", place.path);
+    } else if (is_new) {
+        cli_warning("%s has no backup yet, so this run begins one; if it should have one, mount its disk on the host",
+                    place.path);
     }
 }

@@ -10,6 +10,7 @@
 #include "cli/backup/era.h"
 #include "cli/backup/load.h"
 #include "cli/backup/maintain.h"
+#include "cli/backup/place.h"
 #include "cli/backup/save.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
@@ -206,6 +207,7 @@ static bool is_in_node(const struct cli_args *args, const char *path) {
 
 static int write_archive(struct backup_run *b, const struct cli_args *args, const char *path) {
     TRY(blocks_open(&b->archive, path, ARCHIVE_WRITE));
+    place_check_container(path, b->archive.is_new);
     TRY(take_saved_snapshot(b, args));
     return print_result(b);
 }

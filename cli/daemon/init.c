@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "cli/local/datadir_advice.h"
+#include "cli/local/mount_point.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "node/daemon/datadir.h"
@@ -68,7 +69,7 @@ static int dir_failed(const struct init *init, int error) {
 /* Checks the directory before creating any part of a node, so an existing node is left unchanged. */
 static int open_dir(struct init *init) {
     struct parts seen;
-    char why[INIT_WHY_MAX];
+    char why[INIT_WHY_MAX], fault[MOUNT_POINT_TEXT_SIZE];
     if (!datadir_is_node(init->args->dir) && disk_needs_refuse_node(init->args->dir, why, sizeof(why))) {
         cli_error("%s", why);
         return ERR_REFUSED;
@@ -76,6 +77,9 @@ static int open_dir(struct init *init) {
     int rc = datadir_open(&init->dir, init->args->dir, true);
     if (rc != 0) {
         return dir_failed(init, rc);
+    }
+    if (mount_point_lacks_disk(init->dir.path, fault)) {
+        cli_warning("%s; that disk may hold a node of another swarm", fault);
     }
 
     datadir_find_parts(&init->dir, &seen);

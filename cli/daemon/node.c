@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cli/local/datadir_advice.h"
+#include "cli/local/mount_point.h"
 #include "cli/term/command.h"
 #include "node/swarm/report.h"
 #include "node/system/power.h"
@@ -318,7 +319,11 @@ static int host_share_dir(struct host *h) {
     return 0;
 }
 
-static void host_warn_if_exposed(struct host *h) {
+static void host_warn_of_dir(struct host *h) {
+    char fault[MOUNT_POINT_TEXT_SIZE];
+    if (mount_point_lacks_disk(h->dir.path, fault)) {
+        log_event_as(&h->log, LOG_DISK, LOG_WARNING, NULL, "%s; stop this node before you mount it", fault);
+    }
     if (h->dir.key_was_readable) {
         log_event_as(&h->log, LOG_DISK, LOG_WARNING, NULL,
                      "other users could read the node's key until now; replace the node if it may have been copied");
@@ -345,6 +350,20 @@ static bool may_start_empty(const struct node_options *o) {
     return o->joining || o->enrol.peer_count > 0;
 }
 
+/* An empty node with a list of peers would replace its member for good, although the member's disk may be intact. */
+static int host_check_mounted(const char *path) {
+    char fault[MOUNT_POINT_TEXT_SIZE];
+    if (access(path, F_OK) != 0) {
+        cli_error("%s: %s; mount its disk, or create the directory if this node is new", path, strerror(errno));
+        return ERR_NOT_FOUND;
+    }
+    if (!datadir_is_node(path) && mount_point_lacks_disk(path, fault)) {
+        cli_error("%s; mount it, or delete its line there if the disk is lost", fault);
+        return ERR_NOT_FOUND;
+    }
+    return 0;
+}
+
 static int host_open_dir(struct host *h, const char *path) {
     enum parts_aim aim = may_start_empty(&h->options) ? PARTS_JOIN : PARTS_START;
     int size = snprintf(h->local, sizeof(h->local), "%s/" NODE_SOCKET_NAME, path);
@@ -352,9 +371,8 @@ static int host_open_dir(struct host *h, const char *path) {
         cli_error("%s: the path is too long for a Unix socket: choose a shorter directory with -d", path);
         return ERR_INVALID;
     }
-    if (h->options.enrol.peer_count > 0 && access(path, F_OK) != 0) { /* An empty node would replace its member. */
-        cli_error("%s: %s; mount its disk, or create the directory if this node is new", path, strerror(errno));
-        return ERR_NOT_FOUND;
+    if (h->options.enrol.peer_count > 0) {
+        TRY(host_check_mounted(path));
     }
     if (sys_preview_name() || (aim == PARTS_JOIN && !datadir_is_node(path))) {
         TRY(host_check_file_systems(path));
@@ -368,7 +386,7 @@ static int host_open_dir(struct host *h, const char *path) {
         cli_error("%s", h->dir.error);
         return rc;
     }
-    host_warn_if_exposed(h);
+    host_warn_of_dir(h);
     TRY(host_check_dir(h, aim));
     if (h->options.shared) {
         return host_share_dir(h);

@@ -92,6 +92,20 @@ expect 0 'three nodes have formed one swarm' put 2 "$work/file" file
 # --- a lost volume --------------------------------------------------------------------------------------------------
 
 lose 1
+if [ -f /etc/fstab ] && unshare --mount true 2>/dev/null; then
+    with_fstab() { # ARGUMENT...
+        # shellcheck disable=SC2016 # the inner shell expands them
+        unshare --mount sh -c 'mount --bind "$0" /etc/fstab && exec "$@"' "$work/fstab" timeout 60 "$SHOAL" "$@"
+    }
+    mkdir "$work/1"
+    echo "LABEL=data $(realpath "$work/1") ext4 nofail 0 2" >"$work/fstab"
+    refused 1 'not mounted; mount it, or delete its line' 'a bare mount point' \
+        with_fstab node -d "$work/1" --listen "$(address 1)" --name pod-1
+    [ -z "$(ls -A "$work/1")" ] || fail 'the mount point was written to'
+    echo "LABEL=data $(realpath "$work")/bare ext4 nofail 0 2" >"$work/fstab"
+    expect 0 'a swarm is founded on a bare mount point' with_fstab init -d "$work/bare"
+    said_once 'warning: .*not mounted' 'that founding' "$work/stderr"
+fi
 replica 1
 await 1
 await_healthy 1 3
