@@ -339,6 +339,9 @@ int saved_snapshot_commit(struct archive *a, struct saved_snapshot *snapshot) {
     char name[NAME_SIZE];
     snapshot->number = a->count > 0 ? a->numbers[a->count - 1] + 1 : 1;
     saved_snapshot_name(snapshot->number, name);
+    if (snapshot->has_gaps) {
+        snapshot->format = MAX(snapshot->format, ARCHIVE_FORMAT_GAPS);
+    }
     if (snapshot->format > a->format) {
         a->format = snapshot->format;
         TRY(write_header(a));

@@ -10,13 +10,15 @@
 #include "cli/lib/shoal.h"
 
 /* Format 2 adds packs, sorted catalogues and lost versions. An older directory gets it with its next snapshot. Format 3
- * adds buckets with the layout fs, and format 4 those with sse=required and spaces with history settings. Only a
- * snapshot that needs one of these two formats has it. */
+ * adds buckets with the layout fs, and format 4 those with sse=required and spaces with history settings. Format 5
+ * adds gaps, which an earlier release would take for removals. Only a snapshot that needs one of these three formats
+ * has it. */
 #define ARCHIVE_FORMAT_LOG 1
 #define ARCHIVE_FORMAT_PACKS 2
 #define ARCHIVE_FORMAT_TREES 3
 #define ARCHIVE_FORMAT_SETTINGS 4
-#define ARCHIVE_FORMAT_NEWEST ARCHIVE_FORMAT_SETTINGS
+#define ARCHIVE_FORMAT_GAPS 5
+#define ARCHIVE_FORMAT_NEWEST ARCHIVE_FORMAT_GAPS
 #define ARCHIVE_KEEP_DEFAULT 7
 #define ARCHIVE_KEEP_MAX 100000
 #define ARCHIVE_BLOCKS "blocks"
@@ -91,7 +93,7 @@ bool archive_read_restored(const struct archive *a, uint64_t *ret_era);
 bool archive_write_restored(const struct archive *a, uint64_t era);
 
 int saved_snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out);
-/* Completes a backup, and sets snapshot->number. */
+/* Completes a backup, sets snapshot->number, and raises the format of a snapshot with gaps. */
 int saved_snapshot_commit(struct archive *a, struct saved_snapshot *snapshot);
 /* Durably removes each snapshot a->numbers[i] for which kept[i] is false. Only blocks_sweep and archive_close may
  * follow. */

@@ -294,6 +294,13 @@ if [ -f /etc/fstab ] && unshare --mount mount -t tmpfs disk mnt 2>/dev/null; the
     rm -r "$XDG_STATE_HOME"
     echo "LABEL=backup $(pwd -P)/mnt/ ext4 nofail 0 2" >fstab
     refused 0 '/etc/fstab' "a first backup without the disk" mounted --bind fstab /etc/fstab
+    (
+        export SHOAL_PROBE_LISTEN=off XDG_STATE_HOME='' HOME='' # as in the image
+        refused 0 'no backup yet.*on the host' "a container whose volume is empty" mounted -t tmpfs disk mnt
+        expect 0 "a container that finds its backup" shoal 12 backup mnt/swarm
+        [ "$(stat -c %m mnt)" != / ] || said_once 'on no volume' "a container without a volume" stderr
+        ! grep 'no backup yet' stderr || fail "it takes the backup for a new one"
+    ) || exit 1
 fi
 cd "$OLDPWD" || exit 1
 
@@ -302,6 +309,13 @@ cd "$OLDPWD" || exit 1
 tar -C "$work" -xf "$e2e/../compat/backup-2/backup.tar.xz" || fail "unpacking the fixture"
 refused 7 'lacks docs/report' "a restore of an incomplete snapshot of format 2" shoal 4 restore "$work/backup-2"
 [ "$(shoal 4 ls -r docs/)" = docs/intact ] || fail "an old version passes for the lost one"
+
+tar -C "$work" -xf "$e2e/../compat/backup-5/backup.tar.xz" || fail "unpacking the fixture"
+expect 7 "a snapshot of format 5 has gaps" "$SHOAL" restore --to "$work/gaps" "$work/backup-5"
+grep -q 'snapshot 2 omits metadata' "$work/stderr" || fail "it reports: $(cat "$work/stderr")"
+[ "$(ls "$work/gaps/docs")" = kept ] || fail "it has the files $(ls "$work/gaps/docs")"
+refused 1 'lacks keys' "also among its keys" shoal 4 restore --space settings "$work/backup-5"
+expect 0 "the snapshot before it has none" "$SHOAL" restore --snapshot 1 --to "$work/gaps" "$work/backup-5"
 
 fixture=$e2e/../compat/backup-1
 tar -C "$work" -xf "$fixture/backup.tar.xz" || fail "unpacking the fixture"
@@ -313,6 +327,6 @@ describe_swarm 3 | sed 's/^{"after_seconds":0,"class":"replicated","compress":"n
 check_fences 3 "$(cat "$fixture/token.txt")"
 
 [ "$(cut -d ' ' -f 2- "$b/shoal-backup" | jq .format)" = 2 ] || fail "release 0.3.0 would write into this backup"
-header='{"format":5}'
+header='{"format":6}'
 echo "$(printf %s "$header" | b2sum -l 256 | cut -d ' ' -f 1) $header" >"$b/shoal-backup"
-refused 1 'format 5' "a later format" shoal 1 backup "$b"
+refused 1 'format 6' "a later format" shoal 1 backup "$b"

@@ -24,6 +24,7 @@ check_backup() { # ROW
     [ "$restored" -lt 12 ] || return 0
     [ "$saved $status" = '7 7' ] || fail "$1: a file is missing, but backup and restore exit with $saved and $status"
     [ "$(count_files "$work/backup/snapshots")" -eq 2 ] || fail "$1: the snapshot with the last copy is gone"
+    grep -q '"format":5' "$work/backup/shoal-backup" || fail "$1: release 0.6.0 would take the gap for a removal"
     gaps=$((gaps + 1))
 }
 
