@@ -320,6 +320,9 @@ static int load_claimed(struct load_params *p, struct load_result *out) {
     TRY(era_begin(p->shoal, p->archive, p->snapshot, out->resumed, &p->era));
     TRY(read_claim(p->shoal, FILES_KEY, files_complete));
     if (files_complete[0] == '\0') {
+        if (out->resumed) {
+            load_warn_of_space(p->args, p->catalog, "", true);
+        }
         TRY(for_each(p, CATALOG_KIND("bucket"), lift_limits));
         TRY(load_files(p, &out->sent_bytes));
         TRY(cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, FILES_KEY, "1", 1, NULL)));

@@ -31,6 +31,9 @@ int load_saved_snapshot(struct load_params *p, struct load_result *out);
 
 /* load_check.c: refuses a snapshot that cannot fit, and warns of one that may not. */
 int load_check_space(const struct load_params *params);
+/* load_check.c: warns if the files that the swarm lacks may not fit. `folder` precedes their names, and may be "". */
+void load_warn_of_space(const struct cli_args *args, struct catalog *catalog, const char *folder,
+                        bool with_old_versions);
 
 /* A restore sends names and bytes as they were saved. This refuses buckets that are now encrypted differently. */
 int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool replaces_records);

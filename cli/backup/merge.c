@@ -214,6 +214,7 @@ int histories_merge(struct histories *h) {
     uint32_t era = 0;
     TRY(histories_check_added_keys(h));
     TRY(era_read(h->params->shoal, &era, &(struct digest){0})); /* It needs admin access too. */
+    load_warn_of_space(h->params->args, h->params->catalog, "", true);
     h->sender.archive = h->params->archive;
     h->buckets = record_pack("{}");
     h->created = record_pack("{}");

@@ -312,6 +312,25 @@ static int renew_lost_tree(struct histories *h, const struct bucket_description 
     return bucket_write_storage(copy->shoal, to);
 }
 
+/* The report follows the files, so these warnings leave time to interrupt a merge. */
+static void warn_of_present_rules(const struct histories *h, const struct bucket_description *saved,
+                                  const struct bucket_description *to) {
+    const json_t *lifecycle = json_object_get(to->rules, BUCKET_RULE_LIFECYCLE);
+    if (!may_have_files(h, saved->name)) {
+        return;
+    }
+    if (!h->is_reclaim && grants_more(to, saved)) {
+        cli_warning("the S3 rules or the owner of bucket %s grant more access than in the backup, also to the added "
+                    "files; check them with 'shoal key review'",
+                    saved->name);
+    }
+    if (lifecycle && !json_equal(lifecycle, json_object_get(saved->rules, BUCKET_RULE_LIFECYCLE))) {
+        cli_warning("bucket %s has other lifecycle rules than in the %s, and they may remove the added files; check "
+                    "them before you erase the %s",
+                    saved->name, histories_source(h), histories_source(h));
+    }
+}
+
 static int merge_bucket(struct histories *h, struct bucket_description *saved, struct bucket_copy *copy) {
     if (h->is_reclaim) {
         TRY(renew_lost_tree(h, saved, copy));
@@ -348,6 +367,7 @@ static int merge_bucket(struct histories *h, struct bucket_description *saved, s
     if (bucket_is_missing(&copy->target)) {
         TRY(create_bucket(h, saved, copy));
     } else {
+        warn_of_present_rules(h, saved, &copy->target.description);
         TRY(update_bucket(h, saved, copy));
     }
     CHECK(json_object_set_new(h->buckets, saved->name, json_boolean(takes_longer_names(saved))) == 0);

@@ -357,7 +357,7 @@ int partial_restore(const struct partial_params *params) {
     }
     if (params->updates_buckets && !params->overwrite && failed + r.differing > 0) {
         cli_note("--bucket-settings needs neither these files nor --overwrite; to restore only the settings, "
-                 "add --no-files, or name one unchanged file of the bucket");
+                 "add --no-files");
     }
 
     const int written = cli_finish_output();

@@ -446,9 +446,11 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
     if (o->directory) {
         rc = partial_extract(&params, o->directory);
     } else if (o->folder) {
+        load_warn_of_space(args, &files, o->folder, false);
         rc = partial_copy(&params, o->folder);
     } else {
         note_merge(o);
+        load_warn_of_space(args, &files, "", false);
         rc = partial_restore(&params);
     }
     if (rc == CLI_DONE && is_incomplete) {

@@ -224,7 +224,7 @@ grep -q 'restore --merge' "$work/stderr" || fail "it does not mention the merge"
 grep -q 'lacks its saved class or compression' "$work/stderr" || fail "it does not warn of the storage policy"
 must put_text 3 plain/edited newer
 expect 1 "its settings, with a file that differs" shoal 3 restore -n --bucket-settings "$b" plain
-grep -q 'name one unchanged file' "$work/stderr" || fail "it advises: $(cat "$work/stderr")"
+grep -q 'add --no-files' "$work/stderr" || fail "it advises: $(cat "$work/stderr")"
 refused 3 "no bucket" "only the settings of a file" shoal 3 restore --bucket-settings --no-files "$b" plain/same
 must shoal 3 restore --bucket-settings --no-files "$b" plain
 equal "--bucket-settings gives the storage policy" "$(shoal 3 bucket stat --json plain | jq -r .compress)" zstd

@@ -41,8 +41,20 @@ head -c $((40 * mib)) /dev/urandom | put 3 - large >/dev/null || fail "cannot st
 shoal 3 backup "$work/backup" >/dev/null || fail "cannot back up"
 stop_node 3
 refused 1 'needs at least 56.0 MiB, but the swarm has space for' "a snapshot that cannot fit" shoal 1 restore "$work/backup"
+for options in --merge same '--to-folder old same'; do
+    # shellcheck disable=SC2086 # a list
+    expect 0 "a dry run of a restore with $options" shoal 1 restore -n "$work/backup" $options
+    grep -q 'warning: the swarm lacks .* and has space for' "$work/stderr" || fail "no warning: $(cat "$work/stderr")"
+done
 expect 0 "another snapshot fits through shared content" shoal 1 restore --snapshot 1 "$work/backup"
 said_once 'warning: the snapshot has 64.0 MiB' "a snapshot that may not fit" "$work/stderr"
+expect 0 "a restore of files that the swarm has" shoal 1 restore "$work/backup" same/
+! grep 'has space for' "$work/stderr" || fail "they need no space"
+found 4 --arcs 4 --replicas 1 --capacity 64MiB
+expect 1 "a forced restore fills the swarm" shoal 4 restore --force "$work/backup"
+expect 1 "and cannot be resumed" shoal 4 restore "$work/backup"
+head -n 1 "$work/stderr" | grep -q 'warning: the swarm lacks' || fail "it does not warn first: $(cat "$work/stderr")"
+stop_node 4
 
 # --- the warning ---
 
