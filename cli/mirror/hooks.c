@@ -80,6 +80,7 @@ static void plan_made(void *ctx, struct transfer *t) {
     struct mirror *mirror = ctx;
     hold_review(&mirror->hold, t, compared_shows_restore(&mirror->compared, t), sys_boot_ms());
     loss_guard_withhold(&mirror->guard, t);
+    other_writers_warn(&mirror->writers, t);
 }
 
 static void plan_applied(void *ctx, const struct transfer *t) {
@@ -87,6 +88,7 @@ static void plan_applied(void *ctx, const struct transfer *t) {
     const uint64_t now_ms = sys_boot_ms();
     loss_guard_clear(&mirror->guard, t);
     compared_remember(&mirror->compared, t);
+    other_writers_remember(&mirror->writers, t);
     (void)mirror_lock(mirror);
     for (size_t i = 0; i < t->source.count; i++) {
         const struct tree_entry *entry = t->source.all[i];

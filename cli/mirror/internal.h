@@ -11,6 +11,7 @@
 #include "cli/mirror/hold_internal.h"
 #include "cli/mirror/loss_guard_internal.h"
 #include "cli/mirror/mirror.h"
+#include "cli/mirror/other_writers_internal.h"
 #include "cli/mirror/pacing_internal.h"
 
 enum source_id_state {
@@ -47,6 +48,7 @@ struct mirror {
     struct deletion_hold hold;
     struct loss_guard guard;
     struct compared_files compared;
+    struct other_writers writers;
     bool has_succeeded;                  /* some pass has */
     bool had_source_key, had_target_key; /* at the start */
 

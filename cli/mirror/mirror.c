@@ -245,6 +245,7 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
     hold_open(&mirror.hold, tree, options->no_hold, source, target);
     loss_guard_open(&mirror.guard, source, target);
     compared_open(&mirror.compared, source, target);
+    other_writers_open(&mirror.writers, source, target);
     tree->hooks = mirror_hooks(&mirror);
     interrupt_open(&interrupt);
     dirty_init(&mirror.dirty, options->rescan_ms ? options->rescan_ms : RESCAN_DEFAULT_MS, sys_boot_ms());
@@ -257,6 +258,7 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
     tree->hooks = (struct tree_hooks){0};
     loss_guard_close(&mirror.guard);
     compared_close(&mirror.compared);
+    other_writers_close(&mirror.writers);
     hold_close(&mirror.hold);
     closed_files_release(&mirror.closed);
     pacing_release(&mirror.pacing);

@@ -8,6 +8,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 from harness import LIMIT_S, SHOAL, Process, Swarm, nodes, wait_for
@@ -241,6 +242,18 @@ def test_a_merge_makes_no_conflict_public(sites: Sites) -> None:
     wait_for("the saved ACL", lambda: sites.far.raw("GET", "/docs/open", key=None).status == 200)
     assert sites.far.raw("GET", f"/{conflict}", key=None).status == 403
     assert sites.second.shoal("cat", conflict) == "closed"
+
+
+def test_a_merge_warns_of_the_rules_that_cover_its_files(sites: Sites) -> None:
+    sites.s3.create_bucket(Bucket="docs")
+    sites.s3.put_object(Bucket="docs", Key="tmp/plan", Body=b"text")
+    sites.first.shoal("backup", "backup")
+    assert sites.warnings("restore", "--merge", "-n", "backup") == ""
+    grant = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::docs/*"}
+    sites.s3.put_bucket_policy(Bucket="docs", Policy=json.dumps({"Statement": [grant]}))
+    sites.s3.put_bucket_lifecycle_configuration(Bucket="docs", LifecycleConfiguration=EXPIRY)
+    warnings = sites.warnings("restore", "--merge", "-n", "backup")
+    assert "grant more access" in warnings and "other lifecycle rules" in warnings
 
 
 def test_a_merge_endangers_no_version_of_the_swarm(sites: Sites) -> None:
@@ -628,6 +641,28 @@ def test_the_failover_drill(sites, locked):
     wait_for("the mirror works again", is_mirrored)
     assert contents(sites.far, "photos") == {**acknowledged, "stranded": b"only here"}
     mirror.stop()
+
+
+def test_a_mirror_without_a_fence_warns_before_it_undoes_writes(sites: Sites) -> None:
+    def mirror_until(name: str, expected: dict[str, bytes]) -> str:
+        mirror = sites.start(name, "sync", "--watch", "--delete", "--to-swarm", "standby", "photos/", "photos/")
+        wait_for("the first pass", lambda: "whole tree" in mirror.out.read_text())
+        sites.s3.put_object(Bucket="photos", Key=name, Body=b"")
+        wait_for("the standby is current", lambda: contents(sites.far, "photos") == expected)
+        mirror.stop()
+        return mirror.log_end()
+
+    sites.s3.create_bucket(Bucket="photos")
+    sites.s3.put_object(Bucket="photos", Key="kept", Body=b"")
+    sites.seed()
+    assert "another client" not in mirror_until("first", {"kept": b"", "first": b""})
+    sites.s3.delete_object(Bucket="photos", Key="first")
+    time.sleep(1.1)  # The mirror allows a second for the difference of the clocks.
+    sites.second.shoal("put", "-", "photos/new", stdin=b"later")
+    log = mirror_until("second", {"kept": b"", "second": b""})
+    assert len(re.findall(r"another client has stored .* \(1, such as photos/new\)", log)) == 1, log
+    sites.second.shoal("undo", "photos/new")
+    assert contents(sites.far, "photos")["new"] == b"later"
 
 
 # --- one space ---
