@@ -6,6 +6,7 @@
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/finding.h"
+#include "cli/tree/purge.h"
 #include "cli/tree/receipt.h"
 #include "crypto/errors.h"
 
@@ -155,6 +156,9 @@ static int rm_execute(struct cli_args *args, struct rm_command *c) {
     c->how.purge = c->now || c->how.bypass_governance;
     c->how.fence_lock = c->guard.token ? c->guard.lock : NULL;
     c->how.fence_token = c->guard.token;
+    if (c->now) {
+        c->batch.change = purge_name;
+    }
     int exit_code = batch_run_operands(args, &c->batch, &c->how);
     if (!cli_given(args, "version") && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
         rm_warn_of_folders(args);
