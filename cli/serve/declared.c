@@ -115,6 +115,13 @@ static int declare_granted_key(struct shoal *shoal, struct http_arena *arena, ui
     if (out->retired) {
         return CLI_DONE;
     }
+    if (out->created && (in_swarm != ROW_MISSING || on_node != ROW_MISSING)) {
+        cli_warning_for(
+            "serve",
+            "the removed key %s is back, because it is declared with a new secret; if it was revoked, delete "
+            "it from the settings, and run 'shoal key rm' again",
+            key->access_key);
+    }
     TRY(update_row(shoal, applied_row, grants, in_swarm));
     return update_row(shoal, node_row, grants, on_node);
 }

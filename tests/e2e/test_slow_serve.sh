@@ -284,6 +284,9 @@ shoal 8 key rm wiki >/dev/null 2>warning || fail "the key is not removed"
 grep -q 'delete the key wiki from SHOAL_KEYS' warning || fail "the removal of a declared key causes no warning"
 declare_keys 9 'wiki secret-two wiki'
 refused 3 'no key named' "a removed key does not return" shoal 8 key show wiki
+! grep 'removed key wiki is back' 8.log 9.log || fail "a key that was never removed causes a warning"
+declare_keys 9 'wiki secret-three wiki'
+grep -q 'removed key wiki is back' 9.log || fail "a removed key returns with a new secret, and without a warning"
 declare_keys 9 'admin third-secret photos:read' SHOAL_ACCESS_KEY=root
 grep -q 'admin owns the bucket photos' 9.log || fail "the rights of a former main key cause no warning"
 echo secret-old | shoal 8 key import mail >/dev/null && rotated=$(shoal 8 key rotate --json mail | jq -r .secret_key) ||

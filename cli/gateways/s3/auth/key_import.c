@@ -167,6 +167,7 @@ static int store_key(struct shoal *shoal, const struct s3_key_import *import, st
         (void)snprintf(key->access_key, sizeof(key->access_key), "%s", import->access_key);
     }
     memcpy(out->name, key->name, sizeof(out->name));
+    out->created = is_new;
     out->changed = change.creates_buckets || has_new_secret || grants;
     if (!out->changed) {
         if (import->grants) {
