@@ -1,6 +1,7 @@
 /* Reads and ends a pending review; see review.h.
  *
- * Each rescue or restore starts an era of revisions. The space's revision thus shows that one has happened. */
+ * Each rescue or restore starts an era of revisions. The space's revision thus shows that one has happened. Nodes
+ * on old copies start no era, so only the record of loss shows them. */
 #include "cli/bucket/review.h"
 
 #include <stdio.h>
@@ -8,14 +9,16 @@
 #include <string.h>
 
 #include "cli/term/connect.h"
+#include "cli/term/losses.h"
 #include "crypto/errors.h"
 #include "node/base/s3_config.h"
 
-#define LAST_ORDINARY_ERA 1 /* A migration from etcd may start it. */
+#define LAST_ORDINARY_ERA 1                    /* A migration from etcd may start it. */
+#define ROLLBACK_ROW S3_REVIEW_ROWS "rollback" /* has `reviewed_rollback`, in decimal */
 
 int access_review_read(struct shoal *shoal, uint64_t timeout_ms, struct access_review *out) {
     const struct shoal_key *row;
-    uint64_t revision = 0, reviewed_era = LAST_ORDINARY_ERA;
+    uint64_t revision = 0, reviewed_era = LAST_ORDINARY_ERA, reviewed_rollback = 0;
     bool has_lost_rows = false;
     struct shoal_op *op = shoal_kv_list(shoal, S3_CONFIG_SPACE, S3_REVIEW_ROWS, NULL);
     if (timeout_ms > 0) {
@@ -26,6 +29,8 @@ int access_review_read(struct shoal *shoal, uint64_t timeout_ms, struct access_r
         has_lost_rows |= strcmp(row->key, S3_REVIEW_LOST_ROW) == 0;
         if (strcmp(row->key, S3_REVIEW_ERA_ROW) == 0) {
             reviewed_era = strtoull(row->value, NULL, 10);
+        } else if (strcmp(row->key, ROLLBACK_ROW) == 0) {
+            reviewed_rollback = strtoull(row->value, NULL, 10);
         }
     }
     if (status == SHOAL_DONE) {
@@ -34,9 +39,18 @@ int access_review_read(struct shoal *shoal, uint64_t timeout_ms, struct access_r
     shoal_op_free(op);
 
     const uint64_t era = revision / SHOAL_ERA_START(1);
-    *out = (struct access_review){
-        .has_space = revision > 0, .has_lost_rows = has_lost_rows, .new_era = era > reviewed_era ? era : 0};
+    *out = (struct access_review){.has_space = revision > 0,
+                                  .has_lost_rows = has_lost_rows,
+                                  .new_era = era > reviewed_era ? era : 0,
+                                  .reviewed_rollback = reviewed_rollback};
     return status < 0 && status != SHOAL_ERR_NOT_FOUND ? status : 0;
+}
+
+int access_review_find_rollback(struct shoal *shoal, struct access_review *review) {
+    uint64_t stamp = 0;
+    TRY(losses_rollback_stamp(shoal, &stamp));
+    review->new_rollback = stamp != review->reviewed_rollback ? stamp : 0;
+    return CLI_DONE;
 }
 
 const struct shoal_reason *access_review_reason(const struct access_review *review) {
@@ -50,8 +64,18 @@ const struct shoal_reason *access_review_reason(const struct access_review *revi
         .health = SHOAL_HEALTHY,
         .text = "a rescue or a restore may have brought back removed S3 keys, or undone changes of bucket policies",
         .remedy = "check them with 'shoal key review', and confirm with --yes"};
+    static const struct shoal_reason rolled_back = {
+        .name = "review",
+        .health = SHOAL_HEALTHY,
+        .text = "nodes have run from old copies, so removed S3 keys, clients and tickets may be back, and bucket "
+                "policies may be outdated",
+        .remedy = "check 'shoal key review', 'shoal client ls' and 'shoal invite --list', and confirm with 'shoal key "
+                  "review --yes'"};
     if (review->has_lost_rows) {
         return &lost;
+    }
+    if (review->new_rollback != 0) {
+        return &rolled_back;
     }
     return review->new_era != 0 ? &outdated : NULL;
 }
@@ -64,19 +88,26 @@ int access_review_load(struct shoal *shoal, struct access_review *out) {
     return cli_exit_of(status);
 }
 
+static int store_unless_zero(struct shoal *shoal, const char *row, uint64_t number) {
+    char text[sizeof("18446744073709551615")];
+    if (number == 0) {
+        return CLI_DONE;
+    }
+    (void)snprintf(text, sizeof(text), "%" PRIu64, number);
+    return cli_finish(shoal_kv_put(shoal, S3_CONFIG_SPACE, row, text, strlen(text), NULL));
+}
+
 int access_review_accept(struct shoal *shoal) {
     struct access_review review;
-    char era[sizeof("18446744073709551615")];
     TRY(access_review_load(shoal, &review));
     if (review.has_lost_rows) {
         TRY(cli_finish(shoal_kv_remove(shoal, S3_CONFIG_SPACE, S3_REVIEW_LOST_ROW, NULL)));
         TRY(access_review_load(shoal, &review)); /* That may have been the first change in the repair's era. */
     }
-    if (review.new_era == 0) {
-        return CLI_DONE;
-    }
-    (void)snprintf(era, sizeof(era), "%" PRIu64, review.new_era);
-    return cli_finish(shoal_kv_put(shoal, S3_CONFIG_SPACE, S3_REVIEW_ERA_ROW, era, strlen(era), NULL));
+    TRY(store_unless_zero(shoal, S3_REVIEW_ERA_ROW, review.new_era));
+    /* An arc without a quorum must not keep the gateways closed. The reminder then stays. */
+    (void)access_review_find_rollback(shoal, &review);
+    return store_unless_zero(shoal, ROLLBACK_ROW, review.new_rollback);
 }
 
 static int find_owned_bucket(struct shoal *shoal, bool *ret_found) {

@@ -375,7 +375,7 @@ static void warn_if_declared(const struct key_command *c) {
     const char *creator = json_string_value(json_object_get(c->creators, c->name));
     if (creator && strstr(creator, S3_KEY_DECLARER)) {
         cli_warning("also delete the key %s from SHOAL_KEYS or SHOAL_ACCESS_KEY, or 'shoal serve' will "
-                    "create it again on an empty volume",
+                    "create it again on an empty volume, or with a new secret",
                     c->name);
     }
 }
@@ -449,6 +449,7 @@ static int review_access(const struct key_command *c) {
     TRY(print_keys(c, true));
     TRY(print_buckets_access(c));
     TRY(access_review_load(c->shoal, &review));
+    (void)access_review_find_rollback(c->shoal, &review);
     const struct shoal_reason *reason = access_review_reason(&review);
     if (reason) {
         printf(

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/backup/keys.h"
+#include "cli/bucket/review.h"
 #include "cli/recovery/lost_rows.h"
 #include "cli/recovery/loss_report.h"
 #include "cli/recovery/lost_check.h"
@@ -74,12 +75,25 @@ static int list_lost(struct cli_args *args, struct shoal *shoal) {
     return exit_code;
 }
 
+/* The reminder in `shoal status` ends with the record. */
+static void remind_of_review(struct shoal *shoal) {
+    struct access_review review;
+    if (access_review_read(shoal, 0, &review) != 0 || access_review_find_rollback(shoal, &review) != CLI_DONE) {
+        return;
+    }
+    if (review.new_rollback != 0) {
+        const struct shoal_reason *reason = access_review_reason(&review);
+        cli_warning("%s; %s", reason->text, reason->remedy);
+    }
+}
+
 /* Even without a pending event, this finishes an acceptance that was interrupted. */
 static int accept_losses(struct shoal *shoal, enum loss_style style) {
     const int found = loss_report_print(shoal, style);
     if (found != CLI_DONE && found != CLI_DEGRADED) {
         return found;
     }
+    remind_of_review(shoal);
     TRY(cli_finish(shoal_losses_accept(shoal)));
     cli_note("%s", found == CLI_DONE
                        ? "no loss was pending"

@@ -44,6 +44,15 @@ static bool is_admin(struct shoal *shoal) {
     return has_access;
 }
 
+static bool has_pending_loss(const struct shoal_swarm *swarm) {
+    for (size_t i = 0; i < swarm->reason_count; i++) {
+        if (strcmp(swarm->reasons[i].name, "loss") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The nodes do not interpret the S3 configuration, so this reason needs a request of its own. They would log a denial
  * for any client but an admin. */
 static void add_access_review(struct status_run *s, struct status_page *page) {
@@ -54,6 +63,9 @@ static void add_access_review(struct status_run *s, struct status_page *page) {
     }
     if (access_review_read(s->shoal, REVIEW_LOOKUP_MS, &review) != 0) {
         return;
+    }
+    if (has_pending_loss(swarm)) {
+        (void)access_review_find_rollback(s->shoal, &review);
     }
     const struct shoal_reason *added = access_review_reason(&review);
     if (!added) {

@@ -51,6 +51,17 @@ int losses_stamp(struct shoal *shoal, const char *bucket, uint64_t *ret_stamp) {
     return losses_each(shoal, bucket, SHOAL_LOSS_PENDING, add_to_stamp, ret_stamp);
 }
 
+static void add_if_rollback(void *stamp, const struct shoal_loss *event) {
+    if (event->cause == SHOAL_LOSS_BY_ROLLBACK) {
+        add_to_stamp(stamp, event);
+    }
+}
+
+int losses_rollback_stamp(struct shoal *shoal, uint64_t *ret_stamp) {
+    *ret_stamp = 0;
+    return losses_each(shoal, NULL, SHOAL_LOSS_PENDING, add_if_rollback, ret_stamp);
+}
+
 /* A swarm that has issued a token, and now has no bookmarks, is back in a state from before its upgrade. */
 int losses_bookmark(struct shoal *shoal, const char *bucket, int action, struct shoal_bookmark_token *token,
                     bool *ret_rolled_back) {
