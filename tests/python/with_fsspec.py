@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import gzip
 import json
 import os
@@ -107,6 +108,47 @@ class TestShoal(Fixtures):
             with pytest.raises((ValueError, NotImplementedError)), fsspec.filesystem("shoal").transaction:
                 write(f"shoal://{fs_path}")
             assert fs.cat(fs_path) == b"old"
+
+    @pytest.mark.filterwarnings("ignore:.*closed during a")
+    @pytest.mark.parametrize("suffix", ["xlsx", "parquet"])
+    def test_a_failure_of_pandas_keeps_the_old_file(self, fs, fs_path, suffix):
+        fs.pipe(name := f"{fs_path}.{suffix}", b"old")
+        frame = pandas.DataFrame({"time": [pandas.Timestamp("2026", tz="UTC")], "empty": [{}]})
+        write = frame.to_excel if suffix == "xlsx" else frame.to_parquet
+        with pytest.raises((ValueError, NotImplementedError), match="timezones|no child field"):
+            write(f"shoal://{name}")
+        gc.collect()
+        assert fs.cat(name) == b"old"
+
+    @pytest.mark.filterwarnings("ignore:.*closed during a KeyError")
+    @pytest.mark.parametrize("layer", ["simplecache", "filecache"])
+    def test_a_cache_stores_no_partial_file(self, fs, fs_path, layer):
+        def write(content):
+            with fsspec.open(url, "wb") as file:
+                file.write(content)
+
+        fs.pipe(fs_path, b"old")
+        url = f"{layer}::shoal://{fs_path}"
+        with pytest.raises(KeyError), fsspec.open(url, "wb") as file:
+            file.write(b"partial")
+            raise KeyError
+        with fsspec.open(url) as file:
+            assert file.read() == fs.cat(fs_path) == b"old"
+        with pytest.raises(KeyError), contextlib.ExitStack() as stack:
+            stack.callback(write, b"whole")
+            raise KeyError
+        assert fs.cat(fs_path) == b"whole"
+
+    def test_a_program_may_close_a_parquet_file_after_an_error(self, fs, fs_path):
+        table = pyarrow.table({"a": [1]})
+        writer = pyarrow.parquet.ParquetWriter(fs_path, table.schema, filesystem=fs)
+        with pytest.raises(KeyError):
+            try:
+                writer.write_table(table)
+                raise KeyError
+            finally:
+                writer.close()
+        assert pyarrow.parquet.read_table(fs_path, filesystem=fs) == table
 
     def test_a_failed_write_discards_its_transaction(self, fs, fs_path):
         with pytest.raises(shoal.InvalidError, match="not stored"), fs.transaction:

@@ -7,6 +7,7 @@ from typing import Any
 
 from . import _abi, _convert
 from ._download import BUFFER_SIZE, Download, Reader
+from ._failed_writes import is_called_by, is_cleanup
 from ._handle import Handle, Operation
 from ._upload import Writer
 from .errors import InvalidError, PreconditionError, ShoalError
@@ -34,8 +35,19 @@ class ReadFile(Reader):
 class WriteFile(Writer):
     """Dropping it closes it, as usual in fsspec."""
 
+    _is_closed_by_owner = False
+
+    def __init__(self, handle: Handle, name: str, options: _abi.ChangeOptions) -> None:
+        super().__init__(handle, name, options)
+        self._is_closed_by_owner = is_called_by("ParquetWriter.__init__")  # It drops a file only if it fails to begin.
+
+    def _is_interrupted_by(self, error: BaseException) -> bool:
+        return super()._is_interrupted_by(error) or is_cleanup(error)
+
     def __del__(self) -> None:
-        if self._op and not self._op.closed and not self._handle.inherited:
+        if self._is_closed_by_owner:
+            self.abort()
+        elif self._op and not self._op.closed and not self._handle.inherited:
             self._ignores_close = False
             self.close()
 

@@ -77,10 +77,15 @@ def _current_exceptions() -> list[BaseException]:
     return errors
 
 
-def _leaves_block(error: BaseException) -> bool:
+def leaves_block(error: BaseException) -> bool:
     """Whether a `with` statement is calling __exit__ for this exception. The io classes do not pass that to close()."""
     frame = error.__traceback__.tb_frame if error.__traceback__ else None
     return frame is not None and dis.opname[frame.f_code.co_code[frame.f_lasti]] == "WITH_EXCEPT_START"
+
+
+def warn_of_interruption(name: str, error: BaseException) -> None:
+    message = f"{name} was not stored, because it was closed during a {type(error).__name__}"
+    warnings.warn(message, RuntimeWarning, stacklevel=3)
 
 
 class Writer(io.BufferedIOBase):
@@ -190,6 +195,9 @@ class Writer(io.BufferedIOBase):
         is_success = isinstance(error, SystemExit) and error.code in (None, 0)
         return None if is_success or error in self._earlier_exceptions else error
 
+    def _is_interrupted_by(self, error: BaseException) -> bool:
+        return leaves_block(error)
+
     def close(self) -> None:
         """Stores the file, and returns when it is durable.
 
@@ -201,11 +209,10 @@ class Writer(io.BufferedIOBase):
             return
         if (error := self._new_exception()) is None:
             self._store(finish_wrappers=self._blocks > 0 or tar_stream_exists())
-        elif _leaves_block(error):
+        elif self._is_interrupted_by(error):
             self._abandon()
             if not self._failure:  # the caller may go on to handle the exception
-                message = f"{self.name} was not stored, because it was closed during a {type(error).__name__}"
-                warnings.warn(message, RuntimeWarning, stacklevel=2)
+                warn_of_interruption(self.name, error)
         elif not self._blocks:
             self._store(finish_wrappers=False)
 

@@ -4,6 +4,7 @@ import asyncio
 import errno
 import os
 import posixpath
+import sys
 import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -16,8 +17,10 @@ import fsspec  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from . import _convert
 from ._block_cache import BlockCachedFile
+from ._failed_writes import is_called_by, is_cleanup
 from ._fsspec_files import CompressedFile, ReadFile, StagedFile, WriteFile
 from ._literal_paths import LiteralForLibraries, paths_are_literal
+from ._upload import warn_of_interruption
 from .client import Client, connect
 from .errors import AuthError, DeniedError, ExistsError, InvalidError, NotFoundError
 from .file_info import FileInfo, change_options, take_info
@@ -407,6 +410,9 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         if os.path.isdir(lpath):
             if "/" in self._strip_protocol(rpath):
                 self.mkdir(rpath)
+        elif (error := sys.exception()) and is_cleanup(error) and is_called_by("LocalTempFile.close"):
+            os.remove(lpath)  # The cache would serve its partial file.
+            warn_of_interruption(self._file_name(rpath), error)
         elif self._intrans:
             super().put_file(lpath, rpath, callback=callback, mode=mode)
         else:
