@@ -114,10 +114,12 @@ static bool follow_space(const struct fit_look *look) {
     const bool has_grown = member_space(look->row) < CLEARLY_LESS(look->disk.space_bytes);
     if (!has_shrunk && !has_grown) {
         state->matched_ms = look->now_ms;
+        state->has_matched = true;
         return true;
     }
     const bool was_short = !state->had_space || look->row->fit.is_limited; /* so this is no passing download */
-    const bool cannot_wait = has_shrunk && look->is_full && was_short;
+    const bool predates_start = !state->has_matched;                       /* A restart does not renew the wait. */
+    const bool cannot_wait = has_shrunk && (predates_start || (look->is_full && was_short));
     if (look->now_ms < state->matched_ms + CHANGE_HOLD_MS && !cannot_wait) {
         return has_grown && (look->is_pressed || look->overflows);
     }

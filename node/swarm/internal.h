@@ -114,9 +114,10 @@ struct fit_state {
     bool is_pending; /* `pending` is not in the table yet */
     struct member_fit pending;
     uint64_t capacity;
-    bool is_resized; /* the capacity has changed, and the space is to be reported anew */
-    bool had_space;  /* the disk was not nearly full at some time since the start */
-    bool may_yield;  /* a limit would help, as judged at this epoch and time */
+    bool is_resized;  /* the capacity has changed, and the space is to be reported anew */
+    bool had_space;   /* the disk was not nearly full at some time since the start */
+    bool has_matched; /* the reported space has been about right at some time since the start */
+    bool may_yield;   /* a limit would help, as judged at this epoch and time */
     uint64_t judged_epoch, judged_ms;
     uint64_t fitted;     /* the arcs that seemed to fit when the limit was set */
     uint32_t placed;     /* arcs, at the last look */
