@@ -17,13 +17,14 @@
 struct chunks;
 
 struct chunks_tuning {
-    uint64_t sweep_every_ms;  /* between scans for unreferenced chunks */
-    uint64_t grace_ms;        /* how long a replica waits for a chunk before it pulls it from a peer */
-    uint32_t repair_items;    /* chunks that repair tracks at once; at least 2 */
-    uint64_t scrub_period_ms; /* every row and chunk is verified within this period */
-    uint32_t page_rows;       /* rows per page of background work; at most CHUNKS_PAGE_MAX */
-    uint32_t hash_lanes;      /* chunks that are hashed together: 1 to DIGEST_BATCH */
-    uint32_t code_min_bytes;  /* smaller chunks are never coded; above the size of any chunk list */
+    uint64_t sweep_every_ms;   /* from a write to the check of its chunk; at least this between two scans */
+    uint32_t sweep_keys_bytes; /* memory for the chunks that await that check */
+    uint64_t grace_ms;         /* how long a replica waits for a chunk before it pulls it from a peer */
+    uint32_t repair_items;     /* chunks that repair tracks at once; at least 2 */
+    uint64_t scrub_period_ms;  /* every row and chunk is verified within this period */
+    uint32_t page_rows;        /* rows per page of background work; at most CHUNKS_PAGE_MAX */
+    uint32_t hash_lanes;       /* chunks that are hashed together: 1 to DIGEST_BATCH */
+    uint32_t code_min_bytes;   /* smaller chunks are never coded; above the size of any chunk list */
 };
 
 struct chunks_hooks {

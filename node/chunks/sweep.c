@@ -2,22 +2,23 @@
  * Deletes unreferenced chunks: those of a failed put, of a group that has moved away, or of a removal whose deletion
  * was lost in a crash.
  *
- *   IDLE ──time──▶ SCANNING ──a page of digests──▶ CHECKING ──unreferenced and still a candidate──▶ deleted
- *     ▲              ▲  └─none left─┐               │
- *     │              └──── pause ───┼───────────────┘
- *     └─────────────────────────────┘
+ *   IDLE ──a scan is due──▶ SCANNING ──a page of digests──▶ CHECKING ──unreferenced, still a candidate──▶ deleted
+ *    ▲ └──noted digests are due──────────────────────────────▲  │
+ *    └──────────────────────────────────────────────────────────┘
  *
  * The digests of a page become candidates before the references are read. From then on, a reported reference or a
  * queued write spares its digest. So a deletion is queued only if neither the tables nor any later report needs the
  * chunk. drops.c covers the references that arrive after that.
  *
- * An idle node does not sweep (I19). A pass follows the start, any write or audit, each scrub, and a pass that could
- * not decide about a chunk.
+ * The work follows the changes (I19). A chunk is noted for a later check when it is written or referenced, and when a
+ * check could not decide about it. A scan of the whole store follows the start, a replaced or removed replica, each
+ * scrub, and more noted chunks than the memory holds.
  */
 #include <stdlib.h>
 
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/base/due_set.h"
 #include "node/chunks/internal.h"
 #include "node/groups/recovery/heir.h"
 #include "node/machine/losses.h"
@@ -27,10 +28,10 @@
 #define SWEEP_PAGE 64
 #define SWEEP_PAUSE_MS 20      /* between pages */
 #define SWEEP_SOON_MS 1000     /* after the first request: several groups are often removed together */
-#define SWEEP_REST_FACTOR 10   /* the rest after a pass is at least this multiple of its length */
-#define SWEEP_PAGE_MS_MAX 1000 /* a page counts for at most this, so that one stall does not postpone the next pass */
+#define SWEEP_REST_FACTOR 10   /* the rest after a scan is at least this multiple of its length */
+#define SWEEP_PAGE_MS_MAX 1000 /* a page counts for at most this, so that one stall does not postpone the next scan */
 
-enum sweep_state { SWEEP_IDLE, SWEEP_SCANNING, SWEEP_CHECKING, SWEEP_PAUSE };
+enum sweep_state { SWEEP_IDLE, SWEEP_SCANNING, SWEEP_CHECKING };
 
 struct candidate {
     struct digest digest;
@@ -48,15 +49,20 @@ struct sweep {
     struct disk_op op;
     enum sweep_state state;
     bool started, has_warned;
-    bool again;         /* requested during a sweep */
-    bool is_needed;     /* another pass must follow after the rest */
-    uint64_t rest_ms;   /* between passes */
+    bool has_held;        /* since the last scan began, a chunk has stayed for a pending loss */
+    struct due_set noted; /* digests, in the order of their times */
+    uint64_t scan_ms;     /* when the next scan begins; DUE_NEVER if none is requested, or one is running */
+    bool is_scanning;
+    bool again;         /* requested during a scan */
+    bool is_needed;     /* another scan must follow after the rest */
+    uint64_t rest_ms;   /* between scans */
     bool begun;         /* `last` is set */
     struct digest last; /* the last digest that was scanned */
     struct candidate page[SWEEP_PAGE];
     uint32_t count;
+    bool is_scanned; /* the current or last page belongs to a scan */
     uint64_t page_began_ms;
-    uint64_t pass_ms; /* the length of this pass so far */
+    uint64_t pass_ms; /* the length of this scan so far */
 };
 
 static struct sweep *sweep_of(struct disk_op *op) {
@@ -65,29 +71,63 @@ static struct sweep *sweep_of(struct disk_op *op) {
     return s;
 }
 
-static void sweep_after(struct sweep *s, uint64_t pause_ms) {
-    struct chunks *c = s->chunks;
-    CHECK(s->state == SWEEP_IDLE || s->state == SWEEP_PAUSE);
-    timer_start(c->params.timers, &s->timer, clock_now_ms(c->params.clock) + pause_ms);
+static uint64_t now_ms(const struct sweep *s) {
+    return clock_now_ms(s->chunks->params.clock);
 }
 
-static void schedule_next_scan(struct sweep *s, bool more) {
-    const struct chunks_params *p = &s->chunks->params;
-    uint64_t page_ms = clock_now_ms(p->clock) - s->page_began_ms + SWEEP_PAUSE_MS;
-    s->pass_ms += MIN(page_ms, SWEEP_PAGE_MS_MAX);
-    if (more) {
-        s->state = SWEEP_PAUSE;
-        sweep_after(s, SWEEP_PAUSE_MS);
-    } else {
-        s->rest_ms = MAX(s->pass_ms * SWEEP_REST_FACTOR, p->tuning.sweep_every_ms);
-        s->state = SWEEP_IDLE;
-        if (s->again || s->is_needed) {
-            sweep_after(s, s->again ? SWEEP_SOON_MS : s->rest_ms);
-        }
-        s->begun = s->again = s->is_needed = false;
-        s->pass_ms = 0;
+static void sweep_after(struct sweep *s, uint64_t pause_ms) {
+    CHECK(s->state == SWEEP_IDLE);
+    timer_start(s->chunks->params.timers, &s->timer, now_ms(s) + pause_ms);
+}
+
+/* Starts the timer for the next page, unless it fires earlier. A running page calls this when it ends. */
+static void schedule(struct sweep *s) {
+    const uint64_t due_ms = s->is_scanning ? 0 : MIN(s->scan_ms, due_set_first_ms(&s->noted));
+    if (s->state != SWEEP_IDLE || due_ms == DUE_NEVER) {
+        return;
+    }
+    const uint64_t at_ms = MAX(due_ms, now_ms(s) + SWEEP_PAUSE_MS);
+    if (s->timer.slot == 0 || s->timer.at_ms > at_ms) {
+        timer_start(s->chunks->params.timers, &s->timer, at_ms);
+    }
+}
+
+static void request_scan(struct sweep *s, uint64_t pause_ms) {
+    CHECK(!s->is_scanning);
+    s->scan_ms = MIN(s->scan_ms, now_ms(s) + pause_ms);
+    schedule(s);
+}
+
+/* A scan that has yet to begin covers every chunk. */
+static void check_later(struct sweep *s, const struct digest *digest) {
+    const struct chunks_tuning *tuning = &s->chunks->params.tuning;
+    if (!s->started || s->chunks->stopped || s->scan_ms != DUE_NEVER || s->is_needed || s->again) {
+        return;
+    }
+    due_set_add(&s->noted, digest, sizeof(*digest), now_ms(s) + tuning->sweep_every_ms);
+    if (s->noted.bytes > tuning->sweep_keys_bytes) {
+        due_set_clear(&s->noted);
+        sweep_later(s->chunks);
+    }
+    schedule(s);
+}
+
+static void page_end(struct sweep *s) {
+    if (s->is_scanned) {
+        s->pass_ms += MIN(now_ms(s) - s->page_began_ms + SWEEP_PAUSE_MS, SWEEP_PAGE_MS_MAX);
     }
     s->count = 0;
+    s->state = SWEEP_IDLE;
+    schedule(s);
+}
+
+static void pass_end(struct sweep *s) {
+    s->rest_ms = MAX(s->pass_ms * SWEEP_REST_FACTOR, s->chunks->params.tuning.sweep_every_ms);
+    s->is_scanning = false;
+    if (s->again || s->is_needed) {
+        request_scan(s, s->again ? SWEEP_SOON_MS : s->rest_ms);
+    }
+    s->again = s->is_needed = false;
 }
 
 /* ---- checking the references ------------------------------------------------------------------------------------- */
@@ -127,7 +167,7 @@ static int query_run(struct txn *t, struct disk_op *op) {
 }
 
 /* An arc may have lost a reference together with its file. But a large removal leaves such chunks too, and must make
- * room (I21). Both the acceptance and any write start another pass. */
+ * room (I21). Both the acceptance and any write start another scan. */
 static bool is_held_for_loss(struct sweep *s, const struct candidate *candidate) {
     if (candidate->losses == 0 || candidate->spared) {
         return false;
@@ -148,12 +188,13 @@ static void drop_unused(struct sweep *s) {
     for (uint32_t i = 0; i < s->count; i++) {
         const struct candidate *candidate = &s->page[i];
         if (is_held_for_loss(s, candidate)) {
+            s->has_held = true;
             continue;
         }
         if (candidate->spared || (candidate->status != 0 && candidate->status != ERR_NOT_FOUND)) {
-            s->is_needed = true; /* A replay may also remove a reference without reporting it. */
+            check_later(s, &candidate->digest); /* A replay may also remove a reference without reporting it. */
         } else if (candidate->status == ERR_NOT_FOUND && !drops_add(s->chunks, &candidate->digest)) {
-            s->again = true;
+            sweep_soon(s->chunks);
         }
     }
 }
@@ -167,9 +208,9 @@ static void query_done(struct disk_op *op, int status) {
     if (status == 0) {
         drop_unused(s);
     } else {
-        s->is_needed = true;
+        sweep_later(s->chunks);
     }
-    schedule_next_scan(s, true);
+    page_end(s);
 }
 
 static bool lists_self(const struct groups *g, const uint32_t *nodes, unsigned count) {
@@ -190,7 +231,7 @@ static bool is_placed(const struct groups *g, uint32_t group) {
 
 static void check_references(struct sweep *s) {
     struct groups *g = s->chunks->params.groups;
-    CHECK(s->state == SWEEP_SCANNING && s->count > 0);
+    CHECK(s->state != SWEEP_CHECKING && s->count > 0);
     for (uint32_t i = 0; i < s->count; i++) {
         struct candidate *candidate = &s->page[i];
         struct groups_info info;
@@ -249,31 +290,68 @@ static void scan_done(struct disk_op *op, int status) {
         s->is_needed = true;
     }
     if (status || s->count == 0) {
-        schedule_next_scan(s, false);
+        pass_end(s);
+        page_end(s);
     } else {
         check_references(s);
     }
 }
 
 static void scan(struct sweep *s) {
+    if (!s->is_scanning) {
+        s->is_scanning = true;
+        s->scan_ms = DUE_NEVER;
+        s->begun = s->has_held = false;
+        s->pass_ms = 0;
+        due_set_clear(&s->noted);
+    }
     s->state = SWEEP_SCANNING;
-    s->count = 0;
-    s->page_began_ms = clock_now_ms(s->chunks->params.clock);
+    s->is_scanned = true;
+    s->page_began_ms = now_ms(s);
     s->op = (struct disk_op){.run = scan_run, .done = scan_done};
     disk_read(s->chunks->params.disk, DISK_CHUNKS, &s->op);
+}
+
+/* ---- choosing the next page -------------------------------------------------------------------------------------- */
+
+static bool has_due_digest(const struct sweep *s) {
+    return due_set_first_ms(&s->noted) <= now_ms(s);
+}
+
+/* A chunk may be gone already. Its deletion then changes nothing. */
+static void check_noted(struct sweep *s) {
+    while (s->count < chunks_page_rows(s->chunks, SWEEP_PAGE) && has_due_digest(s)) {
+        struct candidate *candidate = &s->page[s->count++];
+        *candidate = (struct candidate){0};
+        (void)due_set_take(&s->noted, &candidate->digest, sizeof(candidate->digest));
+    }
+    s->is_scanned = false;
+    check_references(s);
+}
+
+/* The pages of a scan and those of noted chunks take turns. */
+static void begin_page(struct sweep *s) {
+    const bool is_scan_due = s->is_scanning || s->scan_ms <= now_ms(s);
+    if (has_due_digest(s) && (s->is_scanned || !is_scan_due)) {
+        check_noted(s);
+    } else if (is_scan_due) {
+        scan(s);
+    } else {
+        schedule(s);
+    }
 }
 
 static void sweep_fire(struct timer *t) {
     struct sweep *s = CONTAINER(t, struct sweep, timer);
     CHECK(s->magic == SWEEP_MAGIC);
-    CHECK(s->state == SWEEP_IDLE || s->state == SWEEP_PAUSE);
+    CHECK(s->state == SWEEP_IDLE && s->count == 0);
     if (disk_checking(s->chunks->params.disk)) {
         sweep_after(s, SWEEP_SOON_MS); /* a corrupt page could hide references */
     } else if (drops_are_crowded(s->chunks)) {
-        s->state = SWEEP_PAUSE; /* a long queue lets the deletions in each file share their syncs, but is bounded */
-        sweep_after(s, SWEEP_PAUSE_MS);
+        sweep_after(
+            s, SWEEP_PAUSE_MS); /* a long queue lets the deletions in each file share their syncs, but is bounded */
     } else {
-        scan(s);
+        begin_page(s);
     }
 }
 
@@ -284,17 +362,20 @@ void sweep_later(struct chunks *c) {
     if (!s->started || c->stopped) {
         return;
     }
-    if (s->state != SWEEP_IDLE) {
+    if (s->is_scanning) {
         s->is_needed = true;
-    } else if (s->timer.slot == 0) {
-        sweep_after(s, s->rest_ms);
+    } else {
+        request_scan(s, s->rest_ms);
     }
 }
 
 bool sweep_spare(struct chunks *c, const struct digest *digest) {
     struct sweep *s = c->sweep;
     CHECK(s && s->magic == SWEEP_MAGIC);
-    sweep_later(c);
+    if (s->has_held) {
+        sweep_later(c);
+    }
+    check_later(s, digest);
     if (s->state == SWEEP_CHECKING) {
         for (uint32_t i = 0; i < s->count; i++) {
             if (digest_equal(&s->page[i].digest, digest)) {
@@ -311,13 +392,10 @@ void sweep_soon(struct chunks *c) {
     if (!s->started || c->stopped) {
         return;
     }
-    if (s->state != SWEEP_IDLE) {
+    if (s->is_scanning) {
         s->again = true;
-        return;
-    }
-    uint64_t soon = clock_now_ms(c->params.clock) + SWEEP_SOON_MS;
-    if (s->timer.slot == 0 || s->timer.at_ms > soon) {
-        sweep_after(s, SWEEP_SOON_MS);
+    } else {
+        request_scan(s, SWEEP_SOON_MS);
     }
 }
 
@@ -328,6 +406,7 @@ int sweep_new(struct chunks *c) {
     }
     s->magic = SWEEP_MAGIC;
     s->chunks = c;
+    s->scan_ms = DUE_NEVER;
     s->timer.fire = sweep_fire;
     c->sweep = s;
     return 0;
@@ -337,6 +416,7 @@ void sweep_free(struct chunks *c) {
     struct sweep *s = c->sweep;
     if (s) {
         timer_stop(c->params.timers, &s->timer);
+        due_set_clear(&s->noted);
         s->magic = 0;
         free(s);
         c->sweep = NULL;

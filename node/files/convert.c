@@ -1,7 +1,8 @@
 /* Brings the references of an arc in line with the storage class of their buckets, and marks the chunks that may become
  * shards (node/chunks/CODING.md). It is a leader task of the leader of the chunks' group, because a reference names its
  * bucket. The leader walks the references only if its arc has marks, or after a notice (convert_notice.c). Even
- * then it walks only if a reference was added or has come of age, a policy has changed, or an obstacle is gone. */
+ * then it visits only the references that have changed or come of age. It scans all of them if a policy or the code has
+ * changed, or an obstacle is gone. */
 #include <stdlib.h>
 
 #include "crypto/minmax.h"
@@ -44,14 +45,12 @@ struct convert_batch {
     struct version version;
 };
 
-/* The obstacles that the last walk of an arc has met. */
+/* The obstacles that the last scan of an arc and the visits since then have met. */
 struct convert_arc {
     struct convert_batch batch;
     uint8_t placed_k;    /* when it began */
     uint8_t undecoded_k; /* of chunks that lack the space for decoding; 0 for none */
     bool cannot_mark;    /* the voters were not ready for a mark */
-    bool is_shared;      /* another reference needed whole copies of a chunk */
-    bool has_changed;    /* an entry was applied since it began, which may have removed that reference */
 };
 
 struct convert {
@@ -73,8 +72,12 @@ static struct convert_arc *arc_of(struct convert *v, uint32_t group) {
     return &v->arcs[group];
 }
 
-static void walk_again(const struct conversion *c) {
+static void scan_again(const struct conversion *c) {
     leader_task_advance(c->convert->task, c->group, 0);
+}
+
+static void visit_again(const struct conversion *c, uint64_t stamp_ms) {
+    leader_task_note_ref(c->convert->task, c->group, &c->ref.digest, &c->ref.version, stamp_ms);
 }
 
 static bool can_mark(const struct conversion *c) {
@@ -90,7 +93,7 @@ static bool has_wrong_k(const struct conversion *c) {
     const uint32_t *nodes = NULL;
     const uint8_t k = groups_placed_k(p->groups, c->group);
     if (k != arc_of(c->convert, c->group)->placed_k) {
-        walk_again(c);
+        scan_again(c);
     }
     return c->ref.k != 0 && c->ref.k != k && groups_placed(p->groups, c->group, &nodes) > 0;
 }
@@ -138,7 +141,8 @@ static bool decodes_with_batch(const struct conversion *c, const struct leader_t
 static bool decodes_now(const struct conversion *c, const struct leader_task_page *page) {
     const enum recoding recoding = groups_recoding(c->convert->files->params.groups, c->group);
     if (recoding == RECODING_BATCHES) {
-        return decodes_with_batch(c, page);
+        scan_again(c); /* A batch is a range of rows, and the last scan must find no outdated code. */
+        return !page->is_visit && decodes_with_batch(c, page);
     }
     return recoding == RECODING_UNPACED && decodes_with_arc(c);
 }
@@ -152,7 +156,7 @@ static enum conversion_step step_for(const struct conversion *c, const struct st
     }
     if (c->age_ms < policy->after_ms) {
         const uint64_t after_ms = MIN(policy->after_ms, LEADER_TASK_NEVER - c->ref.stamp_ms);
-        leader_task_advance(c->convert->task, c->group, c->ref.stamp_ms + after_ms);
+        visit_again(c, c->ref.stamp_ms + after_ms);
         return CONVERSION_NONE;
     }
     if (!can_mark(c)) {
@@ -184,9 +188,6 @@ static bool is_walk_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
     if (groups_stamp_ms(p->groups, group) >= deadline_ms || groups_placed_k(p->groups, group) != arc->placed_k) {
         return true;
     }
-    if (arc->is_shared && arc->has_changed) {
-        return true;
-    }
     if (arc->cannot_mark && chunks_can_mark(p->chunks, group)) {
         return true;
     }
@@ -199,7 +200,7 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
         *arc_of(v, page->group) =
             (struct convert_arc){.placed_k = groups_placed_k(v->files->params.groups, page->group)};
     }
-    out->from_start = version_is_zero(&page->version); /* A batch may begin with the first row. */
+    out->from_start = !page->is_visit && version_is_zero(&page->version); /* A batch may begin with the first row. */
     out->kind = QUERY_REFS;
     out->limit = chunks_page_rows(v->files->params.chunks, CHUNKS_PAGE_MAX);
     out->u.refs.after_digest = page->digest;
@@ -274,17 +275,16 @@ static void policy_read(void *ctx, int status, const struct storage_policy *poli
     if (status == 0) {
         decide(c, policy);
     } else {
-        walk_again(c);
+        c->item.failed = true;
     }
     leader_task_resume(&c->item);
 }
 
+/* ERR_IN_USE means that another reference needs whole copies. Its change or removal causes the next attempt. */
 static void chunk_marked(void *ctx, int status) {
     struct conversion *c = ctx;
-    if (status == ERR_IN_USE) {
-        arc_of(c->convert, c->group)->is_shared = true;
-    } else if (status != 0) {
-        walk_again(c);
+    if (status != 0 && status != ERR_IN_USE) {
+        c->item.failed = true;
     }
     leader_task_resume(&c->item);
 }
@@ -321,6 +321,12 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     return false;
 }
 
+static void conversion_over(struct leader_task_item *item) {
+    if (item->failed) {
+        visit_again((struct conversion *)item, 0);
+    }
+}
+
 /* ---- notices ---- */
 
 static void policies_cleared(struct seen_policies *seen) {
@@ -352,14 +358,9 @@ void convert_due(struct convert *v, uint32_t group) {
     leader_task_due(v->task, group);
 }
 
-void convert_applied(struct convert *v, uint32_t group, const struct machine_effect *effects, size_t count) {
-    arc_of(v, group)->has_changed = true;
-    for (size_t i = 0; i < count; i++) {
-        if (effects[i].kind == EFFECT_REF_ADDED || effects[i].kind == EFFECT_CHUNK_UNMARKED) {
-            leader_task_advance(v->task, group, 0);
-            return;
-        }
-    }
+/* After a removal, the chunk's first reference stands for all: a mark needs every one of them to allow shards. */
+void convert_changed(struct convert *v, uint32_t group, const struct machine_effect *reference) {
+    leader_task_note_ref(v->task, group, &reference->digest, &reference->version, 0);
 }
 
 int convert_new(struct files *f) {
@@ -378,6 +379,8 @@ int convert_new(struct files *f) {
                                               .pause_ms = CONVERT_PAUSE_MS,
                                               .retry_ms = f->params.tuning.convert_every_ms,
                                               .every_ms = f->params.tuning.convert_every_ms,
+                                              .keys = LEADER_TASK_REFS,
+                                              .keys_bytes_max = f->params.tuning.due_keys_bytes,
                                               .wanted = is_walk_wanted,
                                               .is_due = is_walk_due,
                                               .build_query = build_query,
@@ -385,6 +388,7 @@ int convert_new(struct files *f) {
                                               .next = next_command,
                                               .rewind = rewind_batch,
                                               .is_held = awaits_batch,
+                                              .over = conversion_over,
                                               .ctx = v};
     return leader_task_new(&params, &v->task);
 }

@@ -80,20 +80,19 @@ void files_stop(struct files *f) {
 }
 
 void files_applied(struct files *f, uint32_t group, const struct machine_effect *effects, size_t count) {
-    bool is_referenced = false;
     for (size_t i = 0; i < count; i++) {
-        if (effects[i].kind == EFFECT_OUTBOX) {
+        const struct machine_effect *effect = &effects[i];
+        if (effect->kind == EFFECT_OUTBOX) {
             leader_task_due(f->outbox, group);
-        } else if (effects[i].kind == EFFECT_EXPIRY) {
-            leader_task_advance(f->old_versions, group, get_u64(effects[i].version.bytes));
-        } else if (effects[i].kind == EFFECT_REF_ADDED) {
-            is_referenced = true;
+        } else if (effect->kind == EFFECT_EXPIRY) {
+            old_versions_announced(f, group, effect);
+        } else if (effect->kind == EFFECT_REF_ADDED) {
+            settle_referenced(f->settle, group, effect);
+            convert_changed(f->convert, group, effect);
+        } else if (effect->kind == EFFECT_REF_CHANGED) {
+            convert_changed(f->convert, group, effect);
         }
     }
-    if (is_referenced) {
-        settle_referenced(f->settle, group);
-    }
-    convert_applied(f->convert, group, effects, count);
     leader_task_advance(f->upload_sweep, group, 0);
     leader_task_advance(f->convert_notice, group, 0);
 }

@@ -31,9 +31,10 @@ struct files;
 
 struct files_tuning {
     uint64_t settle_ms;             /* age at which a pending reference is settled; less if space is scarce */
-    uint64_t settle_every_ms;       /* least time between a leader's scans for such references */
+    uint64_t settle_every_ms;       /* least time between a leader's walks for such references */
     uint64_t old_versions_every_ms; /* the same for expired old versions */
     uint64_t convert_every_ms;      /* and for chunks to code or decode */
+    uint32_t due_keys_bytes;        /* memory in which each of these three tasks notes the rows to visit */
     uint32_t put_window;            /* maximum chunks in flight for one put */
     uint32_t list_chunks;           /* entries in a chunk list, at most COMMAND_CHUNKS_MAX; more need nested lists */
     uint32_t gets_chunks;           /* chunks buffered or in flight for all gets; beyond this, gets queue */

@@ -101,6 +101,7 @@ struct files {
     /* Leader tasks */
     struct leader_task *outbox, *old_versions, *upload_sweep, *convert_notice;
     uint64_t notice_due_ms; /* see convert_notice.c */
+    bool expires_early;     /* space was low when old_versions.c last checked */
     struct settle *settle;
     struct convert *convert;
 };
@@ -247,6 +248,7 @@ int outbox_new(struct files *f);
 
 /* old_versions.c: expires old versions */
 int old_versions_new(struct files *f);
+void old_versions_announced(struct files *f, uint32_t group, const struct machine_effect *expiry);
 /* How to remove a name, unless the client purges it. */
 enum name_removal old_versions_removal(const struct files *f, const struct name *name);
 
@@ -257,12 +259,12 @@ int upload_sweep_new(struct files *f);
 int settle_new(struct files *f);
 void settle_free(struct settle *s); /* NULL is fine */
 void settle_due(struct settle *s, uint32_t group);
-void settle_referenced(struct settle *s, uint32_t group); /* a reference was just applied */
+void settle_referenced(struct settle *s, uint32_t group, const struct machine_effect *added);
 
 /* convert.c: codes and decodes the chunks of existing files */
 int convert_new(struct files *f);
 void convert_due(struct convert *v, uint32_t group);
-void convert_applied(struct convert *v, uint32_t group, const struct machine_effect *effects, size_t count);
+void convert_changed(struct convert *v, uint32_t group, const struct machine_effect *reference);
 void convert_free(struct convert *v);
 
 /* convert_notice.c */

@@ -14,27 +14,43 @@
 #define OLD_VERSIONS_PAGE 256 /* names */
 #define OLD_VERSIONS_PAUSE_MS 20
 
-/* The range of names in one page that have expired versions. One command expires them all. */
+/* The range of names in one page that have expired versions. One command expires them all. Each visited
+ * name has its own, because a command reads its whole range. */
 struct expiry {
     struct leader_task_item item; /* the first member */
     struct name first, last;
     bool given;
 };
 
-static bool is_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
-    const struct groups *g = ((const struct files *)ctx)->params.groups;
-    if (deadline_ms == LEADER_TASK_NEVER) {
-        return false; /* The default settings give every version a deadline. */
+/* Returns whether space is low. When it becomes so, the times of all keys are too late, and every group needs a scan.
+ */
+static bool review_space(struct files *f) {
+    const bool was_low = f->expires_early;
+    f->expires_early = groups_free_space_low(f->params.groups);
+    for (uint32_t group = 0; f->expires_early && !was_low && group < groups_count(f->params.groups); group++) {
+        leader_task_advance(f->old_versions, group, 0);
     }
-    return groups_stamp_ms(g, group) >= deadline_ms || groups_free_space_low(g);
+    return f->expires_early;
+}
+
+static bool is_walk_wanted(void *ctx, uint32_t group) {
+    (void)group;
+    (void)review_space(ctx);
+    return true;
+}
+
+static bool is_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
+    const struct files *f = ctx;
+    return groups_stamp_ms(f->params.groups, group) >= deadline_ms;
 }
 
 static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
-    const struct files *f = ctx;
+    struct files *f = ctx;
     out->kind = QUERY_EXPIRED;
     out->limit = OLD_VERSIONS_PAGE;
     out->u.due.now_ms = groups_stamp_ms(f->params.groups, page->group);
-    out->u.due.no_room = groups_free_space_low(f->params.groups);
+    out->u.due.no_room = review_space(f);
+    out->u.due.before_ms = page->deadline_ms;
     out->u.due.after = page->name;
 }
 
@@ -44,7 +60,7 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     TRY(page_old_version_next(&page->rows, &row));
     leader_task_note_row(f->old_versions, page->group, &row);
     struct expiry *e = (struct expiry *)TAILQ_FIRST(&page->items);
-    if (row.over && !e) {
+    if (row.over && (!e || page->is_visit)) {
         e = calloc(1, sizeof(*e));
         CHECK(e);
         e->first = row.name;
@@ -83,6 +99,15 @@ enum name_removal old_versions_removal(const struct files *f, const struct name 
     return REMOVAL_KEEPS;
 }
 
+void old_versions_announced(struct files *f, uint32_t group, const struct machine_effect *expiry) {
+    const uint64_t stamp_ms = f->expires_early ? 0 : get_u64(expiry->version.bytes);
+    if (expiry->name) {
+        leader_task_note_name(f->old_versions, group, expiry->name, stamp_ms);
+    } else {
+        leader_task_advance(f->old_versions, group, stamp_ms);
+    }
+}
+
 int old_versions_new(struct files *f) {
     const struct files_tuning *t = &f->params.tuning;
     const struct leader_task_params params = {.groups = f->params.groups,
@@ -91,6 +116,9 @@ int old_versions_new(struct files *f) {
                                               .pause_ms = OLD_VERSIONS_PAUSE_MS,
                                               .retry_ms = t->old_versions_every_ms,
                                               .every_ms = t->old_versions_every_ms,
+                                              .keys = LEADER_TASK_NAMES,
+                                              .keys_bytes_max = t->due_keys_bytes,
+                                              .wanted = is_walk_wanted,
                                               .is_due = is_due,
                                               .build_query = build_query,
                                               .row = read_row,

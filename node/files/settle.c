@@ -32,6 +32,7 @@
 #define VERDICTS_KEPT 1024
 #define SLOW_KEPT_MS 600000 /* least time that a keepalive protects a put, even if space is scarce */
 #define SLOW_PART 4         /* keepalives per such period */
+_Static_assert(LEADER_TASK_VISITS_MAX <= SETTLE_PAGE, "a verdict holds the references of a page");
 
 enum verdict_state { VERDICT_OPEN, VERDICT_REQUESTED, VERDICT_KNOWN, VERDICT_SENT };
 
@@ -80,9 +81,11 @@ static uint64_t stamp_before(const struct files *f, uint32_t group, bool lost) {
     return now > after_ms ? now - after_ms : 0;
 }
 
-/* The deadline is the time at which the oldest pending reference is settled if no node has its chunk. */
-static void note_pending(struct settle *s, uint32_t group, uint64_t stamp_ms) {
-    leader_task_advance(s->task, group, stamp_ms + settled_after_ms(s->files, true));
+/* The time of a key is that at which its reference is settled if no node has its chunk. A reference is noted whenever
+ * it is read as pending, so a later visit retries a failure. */
+static void note_pending(struct settle *s, uint32_t group, const struct digest *digest, const struct version *version,
+                         uint64_t stamp_ms) {
+    leader_task_note_ref(s->task, group, digest, version, stamp_ms + settled_after_ms(s->files, true));
 }
 
 static bool is_walk_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
@@ -99,7 +102,7 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
     const struct settle *s = ctx;
     out->kind = QUERY_PENDING;
     out->limit = chunks_page_rows(s->files->params.chunks, SETTLE_PAGE);
-    out->u.refs.before_ms = UINT64_MAX; /* The younger references give the deadline. */
+    out->u.refs.before_ms = UINT64_MAX; /* The younger references give the keys. */
     out->u.refs.after_digest = page->digest;
     out->u.refs.after_version = page->version;
 }
@@ -132,7 +135,7 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     struct ref_row row;
     TRY(page_ref_next(&page->rows, &row));
     if (row.pending) {
-        note_pending(s, page->group, row.stamp_ms);
+        note_pending(s, page->group, &row.digest, &row.version, row.stamp_ms);
     }
     if (is_due(s->files, page->group, &row)) {
         add_reference(page, &row);
@@ -249,8 +252,8 @@ void settle_due(struct settle *s, uint32_t group) {
     leader_task_due(s->task, group);
 }
 
-void settle_referenced(struct settle *s, uint32_t group) {
-    note_pending(s, group, groups_stamp_ms(s->files->params.groups, group));
+void settle_referenced(struct settle *s, uint32_t group, const struct machine_effect *added) {
+    note_pending(s, group, &added->digest, &added->version, groups_stamp_ms(s->files->params.groups, group));
 }
 
 int settle_new(struct files *f) {
@@ -268,6 +271,8 @@ int settle_new(struct files *f) {
                                               .pause_ms = SETTLE_PAUSE_MS,
                                               .retry_ms = t->settle_every_ms,
                                               .every_ms = t->settle_every_ms,
+                                              .keys = LEADER_TASK_REFS,
+                                              .keys_bytes_max = t->due_keys_bytes,
                                               .is_due = is_walk_due,
                                               .build_query = build_query,
                                               .row = read_row,

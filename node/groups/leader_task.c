@@ -2,14 +2,16 @@
 #include "node/groups/leader_task.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/base/due_set.h"
 #include "node/groups/internal.h"
 
 #define LEADER_TASK_TIMEOUT_MS 20000 /* Timeout of one command. */
 #define LEADER_TASK_HELD_MS 200      /* Between two polls of a walk that is held. */
-/* No deadline postpones a walk for longer, so that a row that the last one could not read does not stay for ever. */
+/* No deadline postpones a scan for longer, so that a row that the last one could not read does not stay for ever. */
 #define LEADER_TASK_REST_MAX_MS (UINT64_C(7) * 24 * 3600 * 1000)
 
 /* WAITING ──timer──▶ QUEUED ──▶ READING ──▶ WORKING ──▶ WAITING. A walk is freed when no work is left, or when another
@@ -21,6 +23,13 @@ enum walk_state { WALK_WAITING, WALK_QUEUED, WALK_READING, WALK_WORKING };
 struct walk_cursor {
     struct leader_task_page page; /* Must be the first member. */
     struct leader_task *task;
+    size_t visits_left;   /* Keys that are noted during a walk wait for the next one. */
+    uint32_t page_visits; /* Of the current page. */
+};
+
+struct ref_key {
+    struct digest digest;
+    struct version version;
 };
 
 /* The walk of one group. */
@@ -32,7 +41,8 @@ struct leader_task_walk {
     TAILQ_ENTRY(leader_task_walk) link; /* In task->queue, unless WAITING. */
     struct timer timer;                 /* Runs while WAITING. */
     uint64_t deadline_ms;               /* In the group's time; 0 if it is unknown. */
-    uint64_t began_ms;                  /* Of the last walk that was not skipped. */
+    struct due_set keys;                /* Of the rows that are due before the deadline. */
+    uint64_t began_ms;                  /* Of the last scan. */
     enum walk_state state;
     bool more;   /* More pages follow. */
     bool again;  /* The group became due again since the first page. */
@@ -45,9 +55,11 @@ struct leader_task {
     TAILQ_HEAD(, leader_task_walk) queue; /* The running walks, followed by the QUEUED ones. */
     uint32_t page_count;                  /* Number of walks that are READING or WORKING. */
     uint32_t command_count;
+    size_t keys_bytes; /* At least the sum over all walks. */
 };
 
 static void leader_task_work(struct leader_task *task);
+static void send_query(struct leader_task_walk *walk);
 
 static bool is_led(const struct leader_task *task, uint32_t group) {
     const struct replica *r = task->params.groups->replicas[group];
@@ -80,6 +92,7 @@ static void walk_free(struct leader_task_walk *walk) {
     while (walk->page && !TAILQ_EMPTY(&walk->page->items)) {
         item_free(walk, TAILQ_FIRST(&walk->page->items));
     }
+    due_set_clear(&walk->keys);
     HASH_DEL(walk->task->walks, walk);
     free(walk->page);
     free(walk);
@@ -160,11 +173,75 @@ static void item_work(struct leader_task_walk *walk, struct leader_task_item *it
         more = send_next_command(task, item);
     }
     if (!more && item->waiting == 0) {
-        if (item->failed) {
+        if (item->failed && task->params.keys == LEADER_TASK_NO_KEYS) {
             walk->failed = true;
         }
         item_free(walk, item);
     }
+}
+
+/* ---- keys ------------------------------------------------------------------------------------------------------- */
+
+/* The largest set gives way, so that a busy group does not make the others scan. */
+static void limit_keys(struct leader_task *task) {
+    struct leader_task_walk *largest = task->walks;
+    CHECK(largest);
+    task->keys_bytes = 0;
+    for (struct leader_task_walk *walk = task->walks; walk; walk = walk->hh.next) {
+        task->keys_bytes += walk->keys.bytes;
+        if (walk->keys.bytes > largest->keys.bytes) {
+            largest = walk;
+        }
+    }
+    if (task->keys_bytes > task->params.keys_bytes_max) {
+        const uint64_t dropped_ms = due_set_halve(&largest->keys);
+        largest->deadline_ms = MIN(largest->deadline_ms, dropped_ms);
+    }
+}
+
+static void note_key(struct leader_task *task, uint32_t group, const void *key, size_t size, uint64_t stamp_ms) {
+    struct leader_task_walk *walk;
+    HASH_FIND(hh, task->walks, &group, sizeof(group), walk);
+    if (!walk || stamp_ms >= walk->deadline_ms) {
+        return;
+    }
+    const size_t before = walk->keys.bytes;
+    due_set_add(&walk->keys, key, size, stamp_ms);
+    task->keys_bytes += walk->keys.bytes - before;
+    if (task->keys_bytes > task->params.keys_bytes_max) {
+        limit_keys(task);
+    }
+}
+
+static struct walk_cursor *cursor_of(const struct leader_task_walk *walk) {
+    return (struct walk_cursor *)walk->page;
+}
+
+static bool has_visit(const struct leader_task_walk *walk) {
+    const struct leader_task_params *params = &walk->task->params;
+    if (cursor_of(walk)->visits_left == 0 || due_set_count(&walk->keys) == 0) {
+        return false;
+    }
+    return params->is_due(params->ctx, walk->group, due_set_first_ms(&walk->keys));
+}
+
+/* Moves the next key to the page. */
+static void take_key(struct leader_task_walk *walk) {
+    struct walk_cursor *cursor = cursor_of(walk);
+    CHECK(cursor->visits_left > 0 && cursor->page_visits < LEADER_TASK_VISITS_MAX);
+    cursor->visits_left--;
+    cursor->page_visits++;
+    if (walk->task->params.keys == LEADER_TASK_NAMES) {
+        char text[NAME_TEXT_MAX];
+        const size_t size = due_set_take(&walk->keys, text, sizeof(text));
+        const int rc = name_parse(text, size, &cursor->page.name);
+        CHECK(rc == 0); /* It is the text of a valid name. */
+        return;
+    }
+    struct ref_key key;
+    (void)due_set_take(&walk->keys, &key, sizeof(key));
+    cursor->page.digest = key.digest;
+    cursor->page.version = key.version;
 }
 
 /* ---- pages ------------------------------------------------------------------------------------------------------ */
@@ -205,21 +282,46 @@ static void page_received(void *ctx, int status, const struct raft_config *confi
     }
     const bool more = status == 0 && walk->page->rows.more && walk->page->rows.left > 0;
     read_rows(walk, status, more);
+    if (walk->page->is_visit) {
+        walk->more = !walk->failed && has_visit(walk);
+    }
+    if (walk->page->is_visit && walk->more && cursor_of(walk)->page_visits < LEADER_TASK_VISITS_MAX) {
+        walk->state = WALK_READING;
+        send_query(walk);
+        return;
+    }
     leader_task_work(walk->task);
 }
 
-/* Returns false if the walk is skipped. Otherwise its rows, and the entries that are applied from now on, set the next
- * deadline. */
+static void send_query(struct leader_task_walk *walk) {
+    const struct leader_task_params *params = &walk->task->params;
+    struct query q = {.from_start = !walk->more && !walk->page->is_visit, .is_single = walk->page->is_visit};
+    if (walk->page->is_visit) {
+        take_key(walk);
+    }
+    walk->page->deadline_ms = walk->deadline_ms;
+    params->build_query(params->ctx, walk->page, &q);
+    groups_query_local(params->groups, walk->group, &q, page_received, walk);
+}
+
+/* Returns false if the walk is skipped. The rows of a scan, and the entries that are applied from its start on, give
+ * the keys and the next deadline. */
 static bool walk_begin(struct leader_task_walk *walk) {
     const struct leader_task_params *params = &walk->task->params;
     const uint64_t now_ms = clock_now_ms(params->groups->params.clock);
+    due_set_sort(&walk->keys);
     if (params->wanted && !params->wanted(params->ctx, walk->group)) {
+        walk->deadline_ms = MIN(walk->deadline_ms, due_set_first_ms(&walk->keys));
+        due_set_clear(&walk->keys);
         return false;
     }
     const bool has_deadline = walk->deadline_ms != 0 && now_ms < walk->began_ms + LEADER_TASK_REST_MAX_MS;
     if (params->is_due && has_deadline && !params->is_due(params->ctx, walk->group, walk->deadline_ms)) {
-        return false;
+        walk->page->is_visit = true;
+        cursor_of(walk)->visits_left = due_set_count(&walk->keys);
+        return true;
     }
+    due_set_clear(&walk->keys);
     walk->deadline_ms = LEADER_TASK_NEVER;
     walk->began_ms = now_ms;
     return true;
@@ -229,7 +331,6 @@ static bool walk_begin(struct leader_task_walk *walk) {
  * row that is already obsolete only causes an idempotent command to be repeated. */
 static void read_page(struct leader_task_walk *walk) {
     struct leader_task *task = walk->task;
-    struct query q = {.from_start = !walk->more};
     if (!walk->more) {
         walk->again = walk->failed = false;
         walk->page = cursor_new(walk);
@@ -237,7 +338,9 @@ static void read_page(struct leader_task_walk *walk) {
     CHECK(task->page_count < task->params.pages_max && TAILQ_EMPTY(&walk->page->items));
     walk->state = WALK_READING;
     task->page_count++;
-    if (!walk->more && !walk_begin(walk)) {
+    cursor_of(walk)->page_visits = 0;
+    const bool is_skipped = !walk->more && !walk_begin(walk);
+    if (is_skipped || (walk->page->is_visit && !has_visit(walk))) {
         read_rows(walk, ERR_NOT_FOUND, false);
         return;
     }
@@ -245,8 +348,7 @@ static void read_page(struct leader_task_walk *walk) {
         read_rows(walk, 0, false);
         return;
     }
-    task->params.build_query(task->params.ctx, walk->page, &q);
-    groups_query_local(task->params.groups, walk->group, &q, page_received, walk);
+    send_query(walk);
 }
 
 static void page_finish(struct leader_task_walk *walk) {
@@ -341,11 +443,30 @@ void leader_task_advance(struct leader_task *task, uint32_t group, uint64_t stam
 }
 
 void leader_task_note_row(struct leader_task *task, uint32_t group, const struct old_version_row *row) {
-    if (row->over) {
-        leader_task_advance(task, group, 0); /* Commands are bounded, so another walk must confirm the result. */
-    } else if (row->expires_ms != 0) {
-        leader_task_advance(task, group, row->expires_ms);
+    char name[NAME_TEXT_MAX + 1];
+    if (!row->over && row->expires_ms == 0) {
+        return;
     }
+    /* Commands are bounded, so another walk must confirm the result. */
+    const uint64_t stamp_ms = row->over ? 0 : row->expires_ms;
+    if (task->params.keys == LEADER_TASK_NO_KEYS) {
+        leader_task_advance(task, group, stamp_ms);
+        return;
+    }
+    (void)name_text(&row->name, name);
+    leader_task_note_name(task, group, name, stamp_ms);
+}
+
+void leader_task_note_ref(struct leader_task *task, uint32_t group, const struct digest *digest,
+                          const struct version *version, uint64_t stamp_ms) {
+    const struct ref_key key = {*digest, *version};
+    CHECK(task->params.keys == LEADER_TASK_REFS);
+    note_key(task, group, &key, sizeof(key), stamp_ms);
+}
+
+void leader_task_note_name(struct leader_task *task, uint32_t group, const char *name, uint64_t stamp_ms) {
+    CHECK(task->params.keys == LEADER_TASK_NAMES);
+    note_key(task, group, name, strlen(name), stamp_ms);
 }
 
 static void walk_expedite(struct leader_task_walk *walk) {
@@ -373,6 +494,7 @@ int leader_task_new(const struct leader_task_params *params, struct leader_task 
         return ERR_NOMEM;
     }
     CHECK(params->pages_max > 0 && params->commands_max > 0);
+    CHECK(params->keys == LEADER_TASK_NO_KEYS || (params->is_due && params->build_query));
     task->params = *params;
     TAILQ_INIT(&task->queue);
     *ret_task = task;

@@ -8,8 +8,13 @@
  * pause.
  *
  * A periodic task with many rows keeps a deadline for each group, in the group's time, and skips its walks until then
- * (I19). Each walk computes it anew from the rows, and applied entries advance it. It is kept only in memory: a new
- * leader walks regardless, as does one whose last walk has failed or is a week old. */
+ * (I19). Each scan, which is a walk over all rows, computes it anew, and applied entries advance it. It is kept only in
+ * memory: a new leader scans regardless, as does one whose last scan has failed or is a week old.
+ *
+ * A task whose rows grow with the data also notes the key of each row that will need work. Until the deadline, a walk
+ * visits only the keys that are due. If the keys take too much memory, the later ones are dropped, and the earliest of
+ * those becomes the deadline. So every row that needs work has a key or is covered by the deadline. A key only causes a
+ * read: the row decides about the work, as it does in a scan. */
 #ifndef SHOAL_LEADER_TASK_H
 #define SHOAL_LEADER_TASK_H
 
@@ -18,6 +23,10 @@
 #include "node/groups/groups.h"
 
 #define LEADER_TASK_NEVER UINT64_MAX /* The deadline of a group without work. */
+#define LEADER_TASK_VISITS_MAX 64    /* Keys that one page visits. */
+
+/* The keys that a task notes. Such a task notes the row of a failed item again, because that failure causes no scan. */
+enum leader_task_keys { LEADER_TASK_NO_KEYS, LEADER_TASK_REFS, LEADER_TASK_NAMES };
 
 struct leader_task;
 struct leader_task_page;
@@ -43,7 +52,9 @@ struct leader_task_page {
     struct name name;
     struct txn_intent txn;
     bool decided;
-    bool is_urgent; /* Set by `row`: the next walk follows after retry_ms. */
+    bool is_visit;        /* The key is that of the only row to read, and the rows of a page are in no order. */
+    uint64_t deadline_ms; /* The group's, when the query is built. Rows that are due later need not be read. */
+    bool is_urgent;       /* Set by `row`: the next walk follows after retry_ms. */
 };
 
 struct leader_task_params {
@@ -54,12 +65,15 @@ struct leader_task_params {
     uint64_t retry_ms;     /* Pause after a walk in which something failed. */
     uint64_t every_ms;     /* Delay before the first walk, and between walks; 0 walks only when the group is due. */
     uint64_t delay_ms;     /* Delay between a group becoming due and its walk, in addition to every_ms. */
+    enum leader_task_keys keys;
+    size_t keys_bytes_max; /* Over all groups. */
     /* Called before each walk; returning false skips that walk. May be NULL. */
     bool (*wanted)(void *ctx, uint32_t group);
-    /* Returns whether a wanted walk can find work, given the deadline. NULL means that the task keeps no deadlines. */
+    /* Returns whether a wanted walk can find work, given the deadline or the time of a key. It must then also hold for
+     * all earlier times. NULL means that the task keeps no deadlines. */
     bool (*is_due)(void *ctx, uint32_t group, uint64_t deadline_ms);
-    /* Builds the query for the next page; from_start is already set. NULL means that the rows are in memory, and a page
-     * then ends at the first row that yields an item. */
+    /* Builds the query for the next page; from_start and is_single are already set. NULL means that the rows are in
+     * memory, and a page then ends at the first row that yields an item. */
     void (*build_query)(void *ctx, const struct leader_task_page *p, struct query *out);
     /* Reads one row and records its key in `p`. If the row needs work, appends an item to p->items or extends an
      * existing item. Returns ERR_NOT_FOUND if no row is left. */
@@ -89,10 +103,15 @@ void leader_task_resume(struct leader_task_item *item); /* Ends that wait. */
 /* Schedules a walk, because the group may have work. Does nothing if another node leads the group. No callback runs
  * from inside this call. */
 void leader_task_due(struct leader_task *task, uint32_t group);
-/* Moves the group's deadline to `stamp_ms`, if that is earlier. With 0, the next periodic walk is not skipped. */
+/* Moves the group's deadline to `stamp_ms`, if that is earlier. With 0, the next periodic walk is a scan. */
 void leader_task_advance(struct leader_task *task, uint32_t group, uint64_t stamp_ms);
-/* The same for a row of a query for expired versions, uploads or orphans. */
+/* The same for a row of a query for expired versions, uploads or orphans. With LEADER_TASK_NAMES, notes its key. */
 void leader_task_note_row(struct leader_task *task, uint32_t group, const struct old_version_row *row);
+/* Makes a later walk visit one reference or name, once `stamp_ms` is due. A version of zeros stands for the chunk's
+ * first reference. `name` is as from name_text. */
+void leader_task_note_ref(struct leader_task *task, uint32_t group, const struct digest *digest,
+                          const struct version *version, uint64_t stamp_ms);
+void leader_task_note_name(struct leader_task *task, uint32_t group, const char *name, uint64_t stamp_ms);
 /* Starts the group's scheduled walk, if any, after only delay_ms, whatever its deadline. GROUPS_ROOT means all groups.
  */
 void leader_task_expedite(struct leader_task *task, uint32_t group);

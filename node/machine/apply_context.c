@@ -1,5 +1,6 @@
 /* Row access and effects for command handlers; see apply_internal.h. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -7,6 +8,11 @@
 #include "node/machine/change_notes.h"
 
 #define EFFECTS_FIRST 64
+
+struct effect_name {
+    struct effect_name *next;
+    char text[];
+};
 
 int apply_get_row(struct apply_context *context, enum txn_table table, const struct row_key *key,
                   struct slice *ret_value) {
@@ -72,6 +78,22 @@ int apply_add_effect(struct apply_context *context, enum machine_effect_kind kin
     return 0;
 }
 
+int apply_name_effect(struct apply_context *context, const struct name *name) {
+    struct machine_effects *effects = context->effects;
+    char text[NAME_TEXT_MAX + 1];
+    CHECK(effects->count > 0);
+    const size_t size = name_text(name, text) + 1;
+    struct effect_name *copy = malloc(sizeof(*copy) + size);
+    if (!copy) {
+        return ERR_NOMEM;
+    }
+    memcpy(copy->text, text, size);
+    copy->next = effects->names;
+    effects->names = copy;
+    effects->items[effects->count - 1].name = copy->text;
+    return 0;
+}
+
 void apply_note(struct apply_context *context, const struct name *name, struct changed_row row) {
     const struct change_note note = {
         context->index, (uint8_t)name_partition(name), {name->bucket, name->bucket_size}, row};
@@ -86,6 +108,11 @@ void apply_note_name(struct apply_context *context, const struct name *name) {
 
 void machine_effects_release(struct machine_effects *effects) {
     CHECK(effects->count <= effects->capacity);
+    while (effects->names) {
+        struct effect_name *name = effects->names;
+        effects->names = name->next;
+        free(name);
+    }
     free(effects->items);
     buf_release(&effects->notes);
     *effects = (struct machine_effects){0};

@@ -45,6 +45,7 @@ int apply_put_row(struct apply_context *context, enum txn_table table, const str
 int apply_del_row(struct apply_context *context, enum txn_table table, const struct row_key *key);
 int apply_add_effect(struct apply_context *context, enum machine_effect_kind kind, const struct digest *digest,
                      const struct version *version);
+int apply_name_effect(struct apply_context *context, const struct name *name); /* Sets the name of the last effect. */
 /* Notes a change in the partition of `name`. Every change of a current version needs a note (change_notes.h). */
 void apply_note(struct apply_context *context, const struct name *name, struct changed_row row);
 void apply_note_name(struct apply_context *context, const struct name *name);
@@ -134,7 +135,7 @@ int machine_layout_get(struct txn *txn, const struct row_key *partition, struct 
 /* undo.c: keeps a version for undo. `row` is its value in NAMES, and `head` points into it. */
 int machine_old_versions_add(struct apply_context *context, const struct name *name, struct slice row,
                              const struct name_head *head, struct bucket_partition *partition);
-/* Emits EFFECT_EXPIRY. Every command that can make a version expire earlier must call this. */
+/* Emits EFFECT_EXPIRY, for any name. Every command that can make a version expire earlier must call this. */
 int machine_old_versions_announce(struct apply_context *context, uint64_t expires_ms);
 /* Checks whether the name has an undo version that has not expired. */
 int machine_old_versions_holds(struct apply_context *context, const struct name *file,

@@ -525,12 +525,16 @@ struct query {
     bool plain_only; /* A read of a bucket's names fails with ERR_ENCRYPTED if it has a key id (FEATURE_ENCRYPTION). */
     uint32_t limit;  /* Paged queries: the maximum number of rows; 0 means as many as fit. */
     bool from_start; /* Pages of a whole arc or of the root group: ignore the place in `u` to start after. */
+    /* REFS, PENDING, EXPIRED: read only the reference or the name at that place, instead of those after it. A version
+     * of zeros selects the chunk's first reference. Only for a local replica. */
+    bool is_single;
     struct space_bytes leases; /* RENEW, FS_POLL: the leases to renew, encoded. */
     union {
         struct {
             struct name after;
-            uint64_t now_ms; /* The group's current stamp. */
-            bool no_room;    /* As in OLD_VERSIONS_EXPIRE. */
+            uint64_t now_ms;    /* The group's current stamp. */
+            bool no_room;       /* As in OLD_VERSIONS_EXPIRE. */
+            uint64_t before_ms; /* EXPIRED also lists the names that expire before it. Only for a local replica. */
         } due; /* EXPIRED, UPLOADS_EXPIRED, FS_DUE. It is first because it is the largest, so {0} clears all of `u`. */
         struct version version; /* VERSION, OBJECT */
         uint8_t operation;      /* PUT_GUARD: enum bucket_operation */

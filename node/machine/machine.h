@@ -58,7 +58,10 @@ enum machine_effect_kind {
     EFFECT_INODE_READ, /* likewise, without a holder. Each COMMAND_FS that has run has at least one. */
     EFFECT_TXN,        /* an intent or a decision was stored */
     EFFECT_LOSS,       /* the arc's pending losses have changed */
-    EFFECT_EXPIRY      /* `version` begins with the stamp (8) at which an old version may expire */
+    EFFECT_EXPIRY,     /* name: `version` begins with the stamp (8) at which one of its old versions may expire */
+    /* Digest, version: the reference has changed its class or its version. With a version of zeros, the chunk has lost
+     * a reference and still has others. */
+    EFFECT_REF_CHANGED
 };
 #define EFFECT_DOUBTED (UINT64_C(1) << 63)
 struct machine_effect {
@@ -66,6 +69,7 @@ struct machine_effect {
     uint64_t index; /* Index of the log entry that caused it. */
     struct digest digest;
     struct version version;
+    const char *name; /* As from name_text; NULL means any name. It lives until machine_effects_release. */
 };
 /* Limit on the effects of one transaction. The caller must commit before another command could exceed it; one command
  * adds at most MACHINE_EFFECTS_COMMAND_MAX. */
@@ -83,6 +87,7 @@ enum machine_verdict {
 struct machine_effects {
     struct machine_effect *items;
     size_t count, capacity;
+    struct effect_name *names;    /* The memory of the items' names. */
     bool alone;                   /* Input: no other replica has an intact state; see machine_apply. */
     bool generalizes;             /* Input: the next command may get VERDICT_GENERAL, which takes more reads. */
     enum machine_verdict verdict; /* Of the last command. */

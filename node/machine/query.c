@@ -196,11 +196,42 @@ static int add_ref(const struct query_context *context, struct page *page, struc
     return 0;
 }
 
+static bool is_ref_wanted(const struct query *query, const struct ref_value *ref) {
+    return query->kind == QUERY_REFS || (ref->pending && ref->stamp_ms < query->u.refs.before_ms);
+}
+
+static int fill_single_ref(const struct query_context *context, struct page *page) {
+    const struct query *query = context->query;
+    struct row_key prefix;
+    struct slice key = {0}, value;
+    struct ref_value ref;
+    if (version_is_zero(&query->u.refs.after_version)) {
+        row_key_digest(&query->u.refs.after_digest, &prefix);
+    } else {
+        row_key_ref(&query->u.refs.after_digest, &query->u.refs.after_version, &prefix);
+    }
+    const int rc = txn_seek(context->txn, TABLE_REFS, row_key_slice(&prefix), &key, &value);
+    if (seek_has_row(rc) && !slice_starts(key, row_key_slice(&prefix))) {
+        return 0;
+    }
+    TRY(rc);
+    if (ref_value_decode(value, &ref) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (!is_ref_wanted(query, &ref)) {
+        return 0;
+    }
+    return add_ref(context, page, key, &ref);
+}
+
 /* A page scans at most REFS_SCAN_MAX rows. The last of them is returned even if it does not match, as the place to
  * resume. */
 static int fill_refs(const struct query_context *context, struct page *page) {
     struct row_key after;
     struct slice key = {0}, value;
+    if (context->query->is_single) {
+        return fill_single_ref(context, page);
+    }
     row_key_ref(&context->query->u.refs.after_digest, &context->query->u.refs.after_version, &after);
     TRY(first_row(context, TABLE_REFS, &after, &key, &value));
     for (uint32_t seen = 1;; seen++) {
@@ -208,9 +239,7 @@ static int fill_refs(const struct query_context *context, struct page *page) {
         if (ref_value_decode(value, &ref) != 0) {
             return ERR_CORRUPT;
         }
-        bool wanted =
-            context->query->kind == QUERY_REFS || (ref.pending && ref.stamp_ms < context->query->u.refs.before_ms);
-        if (wanted || seen == REFS_SCAN_MAX) {
+        if (is_ref_wanted(context->query, &ref) || seen == REFS_SCAN_MAX) {
             if (!page_has_space(page)) {
                 return 0;
             }
@@ -578,12 +607,19 @@ static const struct field old_versions_fields[] = {F_OWN(request, name, field_pr
 static const struct field expired_fields[] = {F_UINT(request, limit), F_UINT(request, u.due.now_ms),
                                               F_BOOL(request, u.due.no_room), F_BOOL(request, from_start),
                                               F_WHOLE(last_name_codec)};
+static const struct field expired_names_fields[] = {F_UINT(request, limit),         F_UINT(request, u.due.now_ms),
+                                                    F_BOOL(request, u.due.no_room), F_BOOL(request, from_start),
+                                                    F_WHOLE(last_name_codec),       F_UINT(request, u.due.before_ms),
+                                                    F_BOOL(request, is_single)};
 static const struct field bucket_fields[] = {F_OWN(request, name, field_bucket), F_UINT(request, partition)};
 static const struct field buckets_fields[] = {F_UINT(request, limit), F_BOOL(request, from_start),
                                               F_WHOLE(last_bucket_codec)};
-static const struct field refs_fields[] = {F_UINT(request, limit), F_UINT(request, u.refs.before_ms),
-                                           F_BOOL(request, from_start), F_FIXED(request, u.refs.after_digest),
-                                           F_FIXED(request, u.refs.after_version)};
+static const struct field refs_fields[] = {F_UINT(request, limit),
+                                           F_UINT(request, u.refs.before_ms),
+                                           F_BOOL(request, from_start),
+                                           F_FIXED(request, u.refs.after_digest),
+                                           F_FIXED(request, u.refs.after_version),
+                                           F_BOOL(request, is_single)};
 static const struct field ref_fields[] = {F_FIXED(request, u.chunk.digest), F_FIXED(request, u.chunk.version)};
 static const struct field digest_fields[] = {F_FIXED(request, u.chunk.digest)};
 static const struct field outbox_fields[] = {F_UINT(request, limit), F_BOOL(request, from_start),
@@ -671,6 +707,10 @@ static bool entries_valid(const struct query *query) {
            key_bytes_valid(query->u.entries.from);
 }
 
+static bool place_valid(const struct query *query) {
+    return !query->is_single || !query->from_start;
+}
+
 static bool parts_valid(const struct query *query) {
     return name_is_upload(&query->name) && query->name.part <= UPLOAD_PARTS_MAX;
 }
@@ -683,8 +723,14 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_NAME] = {FIELDS(name_fields), NULL, name_belongs, .response = query_name, .is_flat = true},
     [QUERY_LIST] = {FIELDS(list_fields), partition_valid, partition_belongs, PAGE(fill_list, LIST_ENTRIES_MAX),
                     .reads_heads = true, .is_flat = true},
-    [QUERY_PENDING] = {FIELDS(refs_fields), NULL, refs_belong, PAGE(fill_refs, REFS_PAGE_MAX)},
-    [QUERY_REFS] = {FIELDS(refs_fields), NULL, refs_belong, PAGE(fill_refs, REFS_PAGE_MAX)},
+    [QUERY_PENDING] = {{SCHEMA(struct query, refs_fields), .later = 1},
+                       place_valid,
+                       refs_belong,
+                       PAGE(fill_refs, REFS_PAGE_MAX)},
+    [QUERY_REFS] = {{SCHEMA(struct query, refs_fields), .later = 1},
+                    place_valid,
+                    refs_belong,
+                    PAGE(fill_refs, REFS_PAGE_MAX)},
     [QUERY_REF] = {FIELDS(ref_fields), NULL, digest_belongs, .response = query_ref},
     [QUERY_USED] = {FIELDS(digest_fields), NULL, digest_belongs, .response = query_used},
     [QUERY_OUTBOX] = {FIELDS(outbox_fields), NULL, outbox_belongs, .fill = fill_outbox, .rows_max = OUTBOX_PAGE_MAX,
@@ -703,7 +749,10 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, .response = query_object, .is_flat = true},
     [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
                             PAGE(fill_old_versions, LIST_ENTRIES_MAX), .reads_heads = true, .is_flat = true},
-    [QUERY_EXPIRED] = {FIELDS(expired_fields), NULL, expired_belong, PAGE(fill_expired, LIST_ENTRIES_MAX)},
+    [QUERY_EXPIRED] = {{SCHEMA(struct query, expired_names_fields), .later = 2},
+                       place_valid,
+                       expired_belong,
+                       PAGE(fill_expired, LIST_ENTRIES_MAX)},
     [QUERY_BUCKET] = {FIELDS(bucket_fields), partition_valid, partition_belongs, PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
     [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
     [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, .response = response_of_space},

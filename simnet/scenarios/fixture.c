@@ -74,6 +74,7 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
                                      .intake_bytes = o->intake_bytes,
                                      .list_chunks = o->list_chunks,
                                      .repair_items = o->repair_items,
+                                     .keys_bytes = o->keys_bytes,
                                      .protocol_cap = o->protocol_cap,
                                      .trace = s->options->trace,
                                      .trace_ctx = s->options->trace_ctx};

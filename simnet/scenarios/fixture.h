@@ -30,6 +30,7 @@ struct fixture_options {
     uint32_t intake_bytes;         /* 0 for the default. */
     uint32_t list_chunks;          /* Chunks per chunk list; 0 for the default. */
     uint32_t repair_items;         /* Chunks that repair tracks; 0 for the default. */
+    uint32_t keys_bytes;           /* See struct swarm_options; 0 for the default. */
     uint32_t protocol_cap;         /* Initial protocol limit of all nodes; 0 for none. */
     bool unformed;                 /* All hosts stay down and empty. */
     bool unique;                   /* No file contains the same chunk twice. */

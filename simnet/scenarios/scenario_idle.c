@@ -17,6 +17,10 @@
 #define ONE_CHUNK 33000 /* Bytes. Just too large to be inline. */
 #define FEW 10
 #define MANY 100
+#define TRICKLE_FILES 12
+#define TRICKLE_PAUSE_MS 20000
+#define TRICKLE_BUCKET "trickle/"
+#define FEW_KEYS_BYTES 400 /* About three keys. */
 #define SPREAD_FILES 250
 #define STRIDE 97                  /* Has no common factor with SPREAD_FILES. */
 #define SCRUB_RATE (2 * ONE_CHUNK) /* Bytes per second. */
@@ -78,6 +82,43 @@ void scenario_idle_reads(struct script *s) {
     script_require(s, fixture_rows(d, 1, DISK_META, TABLE_OLD_VERSIONS) == 2 * (size_t)MANY, "all versions are kept");
     script_expect(s, large_bytes < small_bytes + MANY, "an idle swarm reads %" PRIu64 " bytes instead of %" PRIu64,
                   large_bytes, small_bytes);
+    fixture_end(d);
+}
+
+/* Returns the bytes of metadata that all nodes read for a few files, from their puts until their chunks are gone. */
+static uint64_t measure_trickle(struct sim_fixture *d) {
+    fixture_run_for(d, QUIET_MS);
+    const size_t references = fixture_rows(d, 1, DISK_META, TABLE_REFS);
+    const uint64_t before = total_work(d, DISK_META).read_bytes;
+    for (uint32_t i = 0; i < TRICKLE_FILES; i++) {
+        char name[USER_NAME_SIZE];
+        snprintf(name, sizeof(name), TRICKLE_BUCKET "%" PRIu32, i);
+        script_expect(d->script, fixture_put(d, 1, name, ONE_CHUNK) == 0, "a put fails without faults");
+        script_expect(d->script, fixture_remove_kept(d, 1, name) == 0, "a removal fails without faults");
+        fixture_run_for(d, TRICKLE_PAUSE_MS);
+    }
+    fixture_run_for(d, QUIET_MS);
+    const uint64_t read_bytes = total_work(d, DISK_META).read_bytes - before;
+    script_log(d->script, "beside %zu references, a trickle reads %" PRIu64 " bytes of metadata", references,
+               read_bytes);
+    script_expect(d->script, fixture_rows(d, 1, DISK_META, TABLE_REFS) == references,
+                  "the files of a trickle do not expire");
+    return read_bytes;
+}
+
+/* The files of the trickle live long enough to be settled. A scan would also read the rows of the other bucket. */
+void scenario_idle_trickle(struct script *s) {
+    struct sim_fixture *d = idle_fixture_new(s);
+    const struct bucket_settings brief = {.changed_ms = 1, .versions = 2, .lasts_ms = 2 * MINUTE_MS};
+    script_expect(s, fixture_bucket(d, 1, TRICKLE_BUCKET, &brief) == 0, "a bucket's settings cannot be changed");
+    keep(d, RARELY_MS);
+    coded_set_class(d, STORAGE_CODED, 0);
+    put_and_remove(d, 0, FEW);
+    const uint64_t small_bytes = measure_trickle(d);
+    put_and_remove(d, FEW, 2 * MANY);
+    const uint64_t large_bytes = measure_trickle(d);
+    script_expect(s, large_bytes < small_bytes + small_bytes / 10,
+                  "a trickle reads %" PRIu64 " bytes instead of %" PRIu64, large_bytes, small_bytes);
     fixture_end(d);
 }
 
@@ -143,6 +184,31 @@ void scenario_idle_settle(struct script *s) {
     script_expect(s, fixture_put(d, 1, "b", ONE_CHUNK) == 0, "a put fails without faults");
     restart_leader(d);
     expect_settled(d);
+    fixture_end(d);
+}
+
+/* All rows reach a leader that rests, and become due at different times. No later change could cause a scan. */
+void scenario_idle_overflow(struct script *s) {
+    const struct fixture_options options = {
+        .nodes = NODES, .unique = true, .scrub_ms = RARELY_MS, .compare_ms = RARELY_MS, .keys_bytes = FEW_KEYS_BYTES};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    struct coded_file files[FEW];
+    keep(d, 2 * KEPT_MS);
+    coded_set_class(d, STORAGE_CODED, KEPT_MS);
+    fixture_run_for(d, QUIET_MS);
+    for (uint32_t i = 0; i < FEW; i++) {
+        files[i] = coded_put(d);
+        put_and_remove(d, i, i + 1);
+        fixture_run_for(d, TRICKLE_PAUSE_MS);
+    }
+    script_expect(s, coded_count(&files[0]).shards == 0, "a chunk is coded before its time");
+    expect_settled(d);
+    expect_versions(d, FEW, "before their deadline");
+    fixture_run_for(d, 2 * KEPT_MS);
+    expect_versions(d, 0, "after their deadline");
+    for (uint32_t i = 0; i < FEW; i++) {
+        coded_await(&files[i], (struct coded_count){.shards = NODES}, "after it has come of age");
+    }
     fixture_end(d);
 }
 

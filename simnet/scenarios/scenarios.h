@@ -601,6 +601,8 @@
     X(coded_copy, "coded-copy", "cp, mv and compose of shards into a replicated bucket, with and without free space")  \
     X(coded_idle, "coded-idle", "leaders walk their references only while something is coded")                         \
     X(idle_reads, "idle-reads", "I19, the reads of an idle node do not grow with its data")                            \
+    X(idle_trickle, "idle-trickle", "I19, the reads under a trickle of puts and removals do not grow with the data")   \
+    X(idle_overflow, "idle-overflow", "I19, a leader codes, settles and expires more rows than it can note")           \
     X(idle_expiry, "idle-expiry", "I19, a resting leader expires versions, and so does a new one")                     \
     X(idle_settle, "idle-settle", "I19, a resting leader settles references, and so does a new one")                   \
     X(idle_policy, "idle-policy", "I19, a resting leader detects a new policy without a notice")                       \

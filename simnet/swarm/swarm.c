@@ -152,6 +152,9 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     t->service.intake_bytes = w->intake_bytes != 0 ? w->intake_bytes : t->service.intake_bytes;
     t->files.list_chunks = w->list_chunks != 0 ? w->list_chunks : t->files.list_chunks;
     t->chunks.repair_items = w->repair_items != 0 ? w->repair_items : t->chunks.repair_items;
+    if (w->keys_bytes != 0) {
+        t->files.due_keys_bytes = t->chunks.sweep_keys_bytes = w->keys_bytes;
+    }
     t->members.out_after_ms = w->out_after_ms != 0 ? w->out_after_ms : t->members.out_after_ms;
     t->members.part_time_out_ms = PART_TIME_OUT_FACTOR * t->members.out_after_ms;
 }
@@ -425,6 +428,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
                         .intake_bytes = options->intake_bytes,
                         .list_chunks = options->list_chunks,
                         .repair_items = options->repair_items,
+                        .keys_bytes = options->keys_bytes,
                         .zones = options->zones,
                         .machines =
                             options->seeded_tuning ? machines_draw(options->seed, options->nodes) : options->machines,

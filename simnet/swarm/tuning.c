@@ -67,6 +67,8 @@ static void draw_own(struct node_tuning *t, struct prng *p) {
     t->chunks.hash_lanes = odd32(p, t->chunks.hash_lanes, 1, DIGEST_BATCH);
     t->files.convert_every_ms = odd64(p, t->files.convert_every_ms, 1000, 10000);
     t->service.shared_slots = odd32(p, t->service.shared_slots, 1, 3);
+    t->files.due_keys_bytes = odd32(p, t->files.due_keys_bytes, 100, 2000);
+    t->chunks.sweep_keys_bytes = odd32(p, t->chunks.sweep_keys_bytes, 100, 2000);
 }
 
 void tuning_usual(struct node_tuning *out) {

@@ -132,14 +132,50 @@ static void note_version(const struct old_versions_walk *walk, struct old_versio
     }
 }
 
+/* Moves the walk past the versions of its name, and counts them in *seen. */
+static int read_name(struct old_versions_walk *walk, uint32_t *seen, struct old_version_row *row) {
+    int rc;
+    row->over = false;
+    row->expires_ms = 0;
+    do {
+        note_version(walk, row);
+        ++*seen;
+        rc = old_versions_walk_next(walk);
+    } while (rc == 0 && walk->nth > 0);
+    return rc;
+}
+
+static bool is_wanted(const struct query *query, const struct old_version_row *row) {
+    return row->over || (row->expires_ms != 0 && row->expires_ms < query->u.due.before_ms);
+}
+
+static int list_single_name(struct old_versions_walk *walk, const struct query *query, struct page *page) {
+    struct row_key name;
+    struct old_version_row row;
+    uint32_t seen = 0;
+    TRY(old_versions_walk_from(walk, &query->u.due.after));
+    const struct row_key first = walk->key;
+    row_key_old_version_name(&query->u.due.after, &name);
+    if (!slice_starts(row_key_slice(&first), row_key_slice(&name))) {
+        return 0;
+    }
+    const int rc = read_name(walk, &seen, &row);
+    if (is_wanted(query, &row)) {
+        (void)put_name(walk->txn, &first, &row, page);
+    }
+    return rc;
+}
+
 int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,
                                  struct page *page) {
     struct old_versions_walk walk = {
         .txn = txn, .arc = arc, .now_ms = query->u.due.now_ms, .no_room = query->u.due.no_room, .lenient = true};
     struct old_version_row row;
-    uint64_t earliest_ms = UINT64_MAX;
     uint32_t seen = 0;
     int rc;
+    if (query->is_single) {
+        return ignore_not_found(list_single_name(&walk, query, page));
+    }
     if (query->from_start) {
         rc = old_versions_walk_first(&walk);
     } else {
@@ -148,24 +184,14 @@ int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc,
 
     while (rc == 0 && page_has_space(page)) {
         const struct row_key first = walk.key;
-        row.over = false;
-        row.expires_ms = 0;
-        do {
-            note_version(&walk, &row);
-            seen++;
-            rc = old_versions_walk_next(&walk);
-        } while (rc == 0 && walk.nth > 0);
+        rc = read_name(&walk, &seen, &row);
 
         /* At the scan limit, list the name even if nothing has expired, so that the next query can resume after it. */
-        bool last = seen >= OLD_VERSIONS_SCAN_MAX;
-        const bool is_earliest = row.expires_ms != 0 && row.expires_ms < earliest_ms;
-        if (!row.over && !is_earliest && !last) {
+        const bool last = seen >= OLD_VERSIONS_SCAN_MAX;
+        if (!is_wanted(query, &row) && !last) {
             continue;
         }
         const bool is_listed = put_name(txn, &first, &row, page);
-        if (is_listed && is_earliest) {
-            earliest_ms = row.expires_ms;
-        }
         if (is_listed && last) {
             page->more = rc == 0;
             break;

@@ -83,7 +83,7 @@ static int ref_del(struct apply_context *context, const struct command *command,
     TRY(ignore_not_found(rc));
     const bool is_referenced = rc == 0 && slice_starts(found, row_key_slice(&key));
     if (is_referenced) {
-        return 0;
+        return apply_add_effect(context, EFFECT_REF_CHANGED, digest, NULL);
     }
     TRY(mark_remove(context, digest, false));
     return apply_add_effect(context, EFFECT_CHUNK_DROPPED, digest, NULL);
@@ -101,10 +101,13 @@ static int refs_del(struct apply_context *context, const struct command *command
 
 static int refs_keep(struct apply_context *context, const struct command *command, struct command_result *result) {
     for (uint32_t i = 0; i < command->u.refs.chunk_count; i++) {
-        const int rc =
-            losses_keep_ref(context->txn, context->arc, &command->u.refs.chunks[i].digest, &command->u.refs.version);
+        const struct digest *digest = &command->u.refs.chunks[i].digest;
+        const int rc = losses_keep_ref(context->txn, context->arc, digest, &command->u.refs.version);
         TRY(apply_ignore_corruption(context, ignore_not_found(rc)));
-        result->was_kept |= rc == 0;
+        if (rc == 0) {
+            result->was_kept = true;
+            TRY(apply_add_effect(context, EFFECT_REF_CHANGED, digest, &VERSION_KEPT));
+        }
     }
     return 0;
 }
@@ -147,6 +150,7 @@ static int ref_class(struct apply_context *context, const struct command *comman
     }
     ref.coded_index = command->u.refs.coded ? context->index : 0;
     TRY(ref_put(context, &key, &ref));
+    TRY(apply_add_effect(context, EFFECT_REF_CHANGED, digest, &command->u.refs.version));
     if (command->u.refs.coded) {
         return 0;
     }

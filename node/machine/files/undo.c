@@ -230,7 +230,8 @@ int machine_old_versions_add(struct apply_context *context, const struct name *n
 
     const uint64_t expires_ms = old_version_expires_ms(&partition->value.settings, ended);
     if (expires_ms != 0) {
-        return machine_old_versions_announce(context, expires_ms);
+        TRY(machine_old_versions_announce(context, expires_ms));
+        return apply_name_effect(context, name);
     }
     return 0;
 }

@@ -402,13 +402,39 @@ TEST(test_ref_add, world_setup, world_teardown) {
     assert_true(same_digest(before, world_digest(w)));
 }
 
+static uint64_t single_refs(struct world *w, struct chunk_ref chunk, struct version version) {
+    const struct query q = {.kind = QUERY_REFS, .is_single = true, .u.refs = {chunk.digest, version}};
+    return world_page(w, &q).left;
+}
+
+TEST(test_a_single_reference_is_read_without_its_neighbours, world_setup, world_teardown) {
+    struct world *w = *state;
+    struct chunk_ref chunks[] = {chunked(2), chunked(4)};
+    const struct command absent = refs(COMMAND_REF_ADD, 1, "f", chunks, 2),
+                         add = refs(COMMAND_REF_ADD, 2, "f", chunks, 2);
+    assert_int_equal(apply_status(w, add), 0);
+    assert_int_equal(apply_status(w, refs(COMMAND_REF_ADD, 3, "g", chunks, 2)), 0);
+    assert_int_equal(single_refs(w, chunks[0], add.u.refs.version), 1);
+    assert_int_equal(single_refs(w, chunks[0], absent.u.refs.version), 0);
+    assert_int_equal(single_refs(w, chunks[0], (struct version){0}), 1);
+    assert_int_equal(single_refs(w, chunked(3), (struct version){0}), 0);
+
+    struct buf bytes;
+    struct query decoded;
+    buf_init(&bytes, MACHINE_PIECE_MAX);
+    query_encode(&(const struct query){.kind = QUERY_REFS, .is_single = true, .from_start = true}, &bytes);
+    assert_int_equal(query_decode(bytes.bytes, bytes.size, &decoded), ERR_PROTOCOL);
+    buf_release(&bytes);
+}
+
 TEST(test_ref_del_drops_the_chunk_with_its_last_reference, world_setup, world_teardown) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
     assert_int_equal(apply_status(w, refs(COMMAND_REF_ADD, 1, "f", chunks, 1)), 0);
     assert_int_equal(apply_status(w, refs(COMMAND_REF_ADD, 2, "g", chunks, 1)), 0);
     assert_int_equal(apply_status(w, refs(COMMAND_REF_DEL, 1, "", chunks, 1)), 0);
-    assert_int_equal(w->effects.count, 0);
+    assert_int_equal(w->effects.count, 1);
+    assert_int_equal(w->effects.items[0].kind, EFFECT_REF_CHANGED);
     assert_int_equal(used_status(w, 1), 0);
     assert_int_equal(ref_status(w, 1, 1), ERR_NOT_FOUND);
     assert_int_equal(apply_status(w, refs(COMMAND_REF_DEL, 2, "", chunks, 1)), 0);

@@ -303,25 +303,50 @@ TEST(test_expired_versions_are_removed, world_setup, world_teardown) {
     assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
 }
 
+static uint64_t single_rows(struct world *w, const char *name) {
+    struct query q = {
+        .kind = QUERY_EXPIRED, .is_single = true, .u.due = {.now_ms = w->stamp_ms, .before_ms = UINT64_MAX}};
+    assert_int_equal(name_parse(name, strlen(name), &q.u.due.after), 0);
+    const struct page_reader p = world_page(w, &q);
+    assert_false(p.more);
+    return p.left;
+}
+
+TEST(test_a_single_name_is_read_without_its_neighbours, world_setup, world_teardown) {
+    struct world *w = *state;
+    char name[16];
+    for (uint8_t i = 0; i < 100; i += 2) {
+        snprintf(name, sizeof(name), "%u", i);
+        put(w, name, i + 1);
+        assert_int_equal(apply_status(w, rm(name)), 0);
+    }
+    for (uint8_t i = 0; i < 100; i++) {
+        snprintf(name, sizeof(name), "%u", i);
+        assert_int_equal(single_rows(w, name), i % 2 == 0);
+    }
+}
+
 TEST(test_the_next_expiry_is_reported, world_setup, world_teardown) {
     struct world *w = *state;
     struct old_version_row row;
     const char *const names[] = {"b", "c", "a", "d"};
-    uint64_t first_ms = 0, earliest_ms = UINT64_MAX;
+    uint64_t first_ms = 0;
     for (uint8_t i = 0; i < 4; i++) {
         put(w, names[i], i + 1);
         assert_int_equal(apply_status(w, rm(names[i])), 0);
         assert_int_equal(effects_of(w, EFFECT_EXPIRY), 1);
+        assert_string_equal(w->effects.items[0].name, names[i]);
         first_ms = i == 0 ? get_u64(w->effects.items[0].version.bytes) : first_ms;
         w->stamp_ms += HOUR_MS / 10;
     }
-    struct page_reader p =
-        world_page(w, &(const struct query){.kind = QUERY_EXPIRED, .from_start = true, .u.due.now_ms = w->stamp_ms});
-    while (page_old_version_next(&p, &row) == 0) {
-        assert_true(row.expires_ms < earliest_ms);
-        earliest_ms = row.expires_ms;
-    }
-    assert_int_equal(earliest_ms, first_ms);
+    struct query q = {
+        .kind = QUERY_EXPIRED, .from_start = true, .u.due = {.now_ms = w->stamp_ms, .before_ms = UINT64_MAX}};
+    assert_int_equal(world_page(w, &q).left, 4);
+    q.u.due.before_ms = first_ms + 1;
+    struct page_reader p = world_page(w, &q);
+    assert_int_equal(p.left, 1);
+    assert_int_equal(page_old_version_next(&p, &row), 0);
+    assert_int_equal(row.expires_ms, first_ms);
 
     struct command expire;
     w->stamp_ms = first_ms - 1;

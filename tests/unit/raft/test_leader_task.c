@@ -10,7 +10,8 @@
 #define PAUSE_MS 10
 #define RETRY_MS 100
 #define EVERY_MS 1000
-#define STEPS 2 /* successive commands for each item */
+#define KEYS_BYTES 16384 /* for more than a page of visits, and fewer than 200 keys */
+#define STEPS 2          /* successive commands for each item */
 
 /* ---- a fake of node/groups --------------------------------------------------------------------------------------- */
 
@@ -19,6 +20,7 @@ struct pages_requested {
     bool from_start;
     groups_cb *cb;
     void *ctx;
+    uint8_t visited; /* the first byte of the digest; 0 in a scan */
 };
 struct command_given {
     uint32_t group;
@@ -39,7 +41,8 @@ uint64_t clock_now_ms(const struct clock *c) {
 void groups_query_local(struct groups *g, uint32_t group, const struct query *query, groups_cb *cb, void *ctx) {
     (void)g;
     assert_true(page_count < REQUESTED_MAX);
-    pages[page_count++] = (struct pages_requested){group, query->from_start, cb, ctx};
+    pages[page_count++] = (struct pages_requested){group, query->from_start, cb, ctx,
+                                                   query->is_single ? query->u.refs.after_digest.bytes[0] : 0};
 }
 
 void groups_command(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
@@ -105,8 +108,8 @@ static bool is_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
 
 static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     (void)ctx;
-    (void)p;
-    out->kind = QUERY_OUTBOX;
+    out->kind = QUERY_REFS;
+    out->u.refs.after_digest = p->digest;
 }
 
 static int read_row(void *ctx, struct leader_task_page *p) {
@@ -136,7 +139,7 @@ static void on_result(void *ctx, struct leader_task_item *i, const struct comman
     w->on_result++;
 }
 
-static void begin_with(struct task_world *w, uint64_t every_ms, bool has_deadlines) {
+static void begin_with(struct task_world *w, uint64_t every_ms, bool has_deadlines, enum leader_task_keys keys) {
     *w = (struct task_world){.leader.role = REPLICA_LEADER};
     now_ms = 1;
     page_count = command_count = 0;
@@ -151,6 +154,8 @@ static void begin_with(struct task_world *w, uint64_t every_ms, bool has_deadlin
                                               .pause_ms = PAUSE_MS,
                                               .retry_ms = RETRY_MS,
                                               .every_ms = every_ms,
+                                              .keys = keys,
+                                              .keys_bytes_max = KEYS_BYTES,
                                               .is_due = has_deadlines ? is_due : NULL,
                                               .build_query = build_query,
                                               .row = read_row,
@@ -161,7 +166,7 @@ static void begin_with(struct task_world *w, uint64_t every_ms, bool has_deadlin
 }
 
 static void begin(struct task_world *w, uint64_t every_ms) {
-    begin_with(w, every_ms, false);
+    begin_with(w, every_ms, false, LEADER_TASK_NO_KEYS);
 }
 
 static void end(struct task_world *w) {
@@ -299,11 +304,15 @@ static void expect_rest(struct task_world *w) {
     assert_int_equal(page_count, 0);
 }
 
-static void begin_resting(struct task_world *w) {
-    begin_with(w, EVERY_MS, true);
+static void begin_resting_with(struct task_world *w, enum leader_task_keys keys) {
+    begin_with(w, EVERY_MS, true, keys);
     leader_task_due(w->task, 1);
     expect_walk(w, EVERY_MS);
     expect_rest(w);
+}
+
+static void begin_resting(struct task_world *w) {
+    begin_resting_with(w, LEADER_TASK_NO_KEYS);
 }
 
 TEST(the_earliest_deadline_ends_the_rest) {
@@ -356,6 +365,105 @@ TEST(no_rest_lasts_longer_than_a_week) {
     (void)state;
     begin_resting(&w);
     expect_walk(&w, UINT64_C(7) * 24 * 3600 * 1000);
+    expect_rest(&w);
+    end(&w);
+}
+
+/* ---- keys ---- */
+
+static void note(struct task_world *w, uint8_t key, uint64_t stamp_ms) {
+    leader_task_note_ref(w->task, 1, &(const struct digest){{key}}, &(const struct version){{1}}, stamp_ms);
+}
+
+static void expect_visit(uint8_t key, uint32_t rows) {
+    assert_int_equal(page_count, 1);
+    assert_false(pages[0].from_start);
+    assert_int_equal(pages[0].visited, key);
+    response_page(rows, false);
+}
+
+static void expect_scan(struct task_world *w, uint64_t after_ms) {
+    pass(w, after_ms);
+    assert_true(page_count == 1 && pages[0].from_start);
+    response_page(0, false);
+}
+
+TEST(each_key_is_visited_once_at_its_earliest_time) {
+    struct task_world w;
+    (void)state;
+    begin_resting_with(&w, LEADER_TASK_REFS);
+    note(&w, 1, now_ms + 3 * (uint64_t)EVERY_MS);
+    note(&w, 2, now_ms + 9 * (uint64_t)EVERY_MS);
+    note(&w, 2, now_ms + EVERY_MS);
+    note(&w, 2, now_ms + 4 * (uint64_t)EVERY_MS);
+    pass(&w, EVERY_MS);
+    expect_visit(2, 0);
+    expect_rest(&w);
+    pass(&w, EVERY_MS);
+    expect_visit(1, 0);
+    expect_rest(&w);
+    end(&w);
+}
+
+TEST(a_key_that_is_noted_during_its_visit_waits_for_the_next_walk) {
+    struct task_world w;
+    (void)state;
+    begin_resting_with(&w, LEADER_TASK_REFS);
+    note(&w, 1, 0);
+    pass(&w, EVERY_MS);
+    note(&w, 1, 0);
+    expect_visit(1, 1);
+    response_command(ERR_UNAVAILABLE); /* This causes no scan. */
+    pass(&w, EVERY_MS - 1);
+    assert_int_equal(page_count, 0);
+    pass(&w, 1);
+    expect_visit(1, 0);
+    expect_rest(&w);
+    end(&w);
+}
+
+TEST(visits_continue_on_the_next_page) {
+    struct task_world w;
+    (void)state;
+    begin_resting_with(&w, LEADER_TASK_REFS);
+    for (uint8_t key = 1; key <= LEADER_TASK_VISITS_MAX + 1; key++) {
+        note(&w, key, key);
+    }
+    pass(&w, EVERY_MS);
+    for (uint8_t key = 1; key <= LEADER_TASK_VISITS_MAX; key++) {
+        expect_visit(key, 0);
+    }
+    assert_int_equal(page_count, 0);
+    pass(&w, PAUSE_MS);
+    expect_visit(LEADER_TASK_VISITS_MAX + 1, 0);
+    expect_rest(&w);
+    end(&w);
+}
+
+TEST(a_key_that_cannot_be_read_causes_a_scan) {
+    struct task_world w;
+    (void)state;
+    begin_resting_with(&w, LEADER_TASK_REFS);
+    note(&w, 1, 0);
+    pass(&w, EVERY_MS);
+    page_count = 0;
+    pages[0].cb(pages[0].ctx, ERR_DAMAGED, NULL, NULL, 0);
+    expect_scan(&w, RETRY_MS);
+    end(&w);
+}
+
+TEST(an_overflow_keeps_the_early_keys_and_scans_for_the_others) {
+    struct task_world w;
+    (void)state;
+    begin_resting_with(&w, LEADER_TASK_REFS);
+    for (uint8_t key = 2; key < 200; key++) {
+        note(&w, key, now_ms + 3 * (uint64_t)EVERY_MS);
+        note(&w, 1, now_ms + EVERY_MS);
+    }
+    pass(&w, EVERY_MS);
+    expect_visit(1, 0);
+    expect_rest(&w);
+    expect_scan(&w, EVERY_MS);
     expect_rest(&w);
     end(&w);
 }
