@@ -90,7 +90,6 @@ static void take_response(struct census_round *c, uint32_t from, const struct ce
     sum->epoch = MIN(response->epoch, sum->epoch);
     sum->heard = sum->heard || (response->heard && from != c->about.node);
     sum->named += response->named;
-    sum->stuck += response->stuck;
     sum->stranded += response->stranded;
     sum->unreadable += response->unreadable;
     sum->halting += response->halting;

@@ -16,7 +16,7 @@
 struct census_sum {
     uint64_t epoch; /* the oldest table epoch among the responses */
     bool heard;     /* a member other than the subject reaches the subject */
-    uint32_t named, stuck, stranded, halting, unreadable;
+    uint32_t named, stranded, halting, unreadable;
     uint32_t unled; /* groups for which no member claimed leadership */
     uint32_t listed;
     uint32_t groups[CENSUS_LISTED_MAX]; /* stranded groups, including leaderless ones that may hold the member */

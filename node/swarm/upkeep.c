@@ -2,7 +2,7 @@
  * The automatic changes that the root group's leader makes to the member table:
  *
  *   draining, and no configuration includes it any more   -> gone
- *   unreachable for the grace period                      -> out, one failure domain at a time
+ *   unreachable for the grace period                      -> out, with a pause between failure domains
  *   out, and reachable again                              -> up
  *   in maintenance, and the period has expired            -> maintenance ends, and the grace period starts
  *   admitted, but not up within an hour                   -> gone
@@ -25,6 +25,7 @@
 #include "node/swarm/rivals_internal.h"
 
 #define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
+#define UPKEEP_LATE_TICKS 5  /* ticks within which a member that is due has been marked out */
 #define UPKEEP_LED_TICKS 3   /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
 
 struct member_contact {
@@ -34,7 +35,6 @@ struct member_contact {
     uint64_t excused_ms;            /* when it was last in maintenance; 0: not since tracking began */
     uint64_t away_until_ms;         /* the end of its maintenance as in its row, by the root group's time */
     uint64_t away_end_ms;           /* the latest end by the local clock, for nodes without a root replica */
-    uint64_t moved_away;            /* epoch at which all movable data had left it, or 0 */
 };
 
 struct upkeep {
@@ -207,18 +207,6 @@ static bool judge_unreachable(struct member_action *action, const struct census_
     return !sum->heard;
 }
 
-/*
- * Notes when all movable data has left a member that is out, and proposes nothing. Groups that wait for another dead
- * member are excluded: they cannot recover until that one is marked out too.
- */
-static bool note_moved_away(struct member_action *action, const struct census_sum *sum) {
-    struct member_contact *contact = contact_of(action->upkeep, action->about);
-    if (contact && sum->named == sum->stuck && sum->epoch >= action->command.u.state.seen) {
-        contact->moved_away = sum->epoch;
-    }
-    return false;
-}
-
 static bool host_is_down(const struct roster *r, const struct member *member) {
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
@@ -243,18 +231,6 @@ static bool in_different_domains(const struct upkeep *u, const struct member *x,
         return false;
     }
     return x->zone[0] == '\0' || strcmp(x->zone, y->zone) != 0;
-}
-
-/* Returns a member of another failure domain that is out, and whose data may not have been fully re-replicated yet. */
-static const struct member *find_unrepaired(const struct upkeep *u, const struct member *next) {
-    for (size_t i = 0; i < u->count; i++) {
-        const struct member *row = members_at(u->roster->members, i);
-        if (row->state == MEMBER_OUT && in_different_domains(u, row, next) &&
-            u->contacts[i].moved_away < members_epoch(u->roster->members)) {
-            return row;
-        }
-    }
-    return NULL;
 }
 
 /* Mirrors the root state machine's check: a majority of the members must remain after one more is marked out. */
@@ -341,17 +317,8 @@ static bool check_up(struct upkeep *u, size_t index, struct member_action *out) 
     if (!may_mark_out(r, absent) || now < next_out_ms(u, absent)) {
         return false;
     }
-
-    /* While another domain's data may still be moving, take a census of that member instead. It proposes nothing, and a
-     * later pass returns to this one. */
-    const struct member *before = find_unrepaired(u, absent);
-    if (before) {
-        *out = (struct member_action){
-            .about = before->node, .judge = note_moved_away, .command = upkeep_step(before, MEMBER_OUT)};
-    } else {
-        *out = (struct member_action){
-            .about = absent->node, .judge = judge_unreachable, .command = upkeep_step(absent, MEMBER_OUT)};
-    }
+    *out = (struct member_action){
+        .about = absent->node, .judge = judge_unreachable, .command = upkeep_step(absent, MEMBER_OUT)};
     return true;
 }
 
@@ -384,7 +351,10 @@ void upkeep_downtime(const struct upkeep *u, size_t index, uint64_t *ret_unreach
     uint64_t next_ms = next_out_ms(u, row);
     out_ms = MAX(out_ms, next_ms);
     *ret_unreachable_ms = now - u->contacts[index].ms;
-    if (grace && row->state == MEMBER_UP && may_mark_out(r, row)) {
+
+    /* The root group may lack a quorum, or its leader may still reach the member. No time is known then. */
+    const bool is_overdue = now > out_ms + UPKEEP_LATE_TICKS * r->params.tuning.look_every_ms;
+    if (grace && !is_overdue && row->state == MEMBER_UP && may_mark_out(r, row)) {
         *ret_out_ms = out_ms > now ? out_ms - now : 0;
     }
 }
