@@ -120,8 +120,8 @@ const struct cli_command command_bandwidth = {
         "takes effect at once and survives restarts. Heartbeats, metadata and files of up to 32 KiB count\n"
         "towards the upload limit, but never wait for it.\n"
         "\n"
-        "Background work slows down while it delays the writes of clients. With '--priority background', it\n"
-        "runs as fast as the disks and the limits allow. Set that on the node that is being rebuilt.\n",
+        "Beside clients, a rebuild gets half of the time and rebalancing an eighth. With '--priority\n"
+        "background', they run as fast as the disks and the limits allow. Set that on each node that fetches.\n",
     .run = bandwidth_run,
     .local_only = true,
 };

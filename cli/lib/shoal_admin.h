@@ -102,6 +102,9 @@ struct shoal_swarm { /* as the responding node sees it */
     bool has_spare_host; /* any one may fail */
     /* Estimates for repair and rebalancing. The rate and the time are 0 while they are unknown. */
     uint64_t repair_left_bytes, repair_bytes_per_second, repair_left_ms;
+    /* One line on the limit of that rate, and the setting that changes it. NULL while the time is unknown, and from
+     * nodes of release 0.6.0 or earlier. */
+    const char *repair_limit;
 };
 /* `with_health` takes a second request, and fills in the health, its reasons, the hosts, the coded chunks and the
  * usable space. */

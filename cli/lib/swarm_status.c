@@ -95,6 +95,21 @@ static void describe_node(const struct client_member *member, const struct facts
     memcpy(out->id, member->id, sizeof(out->id));
 }
 
+/* A node without a limit of its own may be waiting for a source that has one. */
+static const char *find_repair_limit(const struct facts *facts, uint32_t slowest) {
+    const struct fact *own = facts_find(facts, FACT_REPAIR_LIMIT, slowest);
+    if (!own) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < facts->count && own->value == 0; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (fact->kind == FACT_REPAIR_LIMIT && fact->value != 0) {
+            return fact->text;
+        }
+    }
+    return own->text;
+}
+
 /* The nodes work in parallel, so the slowest decides. A paused rebuild has no end, and recoding stores more than
  * the bytes that are left. */
 static void describe_repair(const struct facts *facts, struct shoal_swarm *out) {
@@ -104,13 +119,17 @@ static void describe_repair(const struct facts *facts, struct shoal_swarm *out) 
     if (sum.other == 0 || facts_find(facts, FACT_REBUILD_PAUSED, 0) || facts_find(facts, FACT_DECODING, 0)) {
         return;
     }
-    uint64_t seconds = sum.value / sum.other;
+    uint64_t seconds = 0;
+    uint32_t slowest = 0;
     for (uint32_t i = 0; i < facts->count; i++) {
         const struct fact *fact = &facts->items[i];
-        if (fact->kind == FACT_REPAIR && fact->other > 0) {
-            seconds = MAX(seconds, fact->value / fact->other);
+        if (fact->kind == FACT_REPAIR && fact->other > 0 && fact->value / fact->other >= seconds) {
+            seconds = fact->value / fact->other;
+            slowest = fact->node;
         }
     }
+    seconds = MAX(seconds, sum.value / sum.other);
+    out->repair_limit = find_repair_limit(facts, slowest);
     out->repair_left_ms = (MIN(seconds, UINT32_MAX) + 1) * 1000;
 }
 

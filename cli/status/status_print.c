@@ -117,6 +117,9 @@ static void print_repair(FILE *out, const struct shoal_swarm *swarm) {
         fprintf(out, ", about %s to go", span);
     }
     fputc('\n', out);
+    if (swarm->repair_limit) {
+        fprintf(out, "          %s\n", swarm->repair_limit);
+    }
 }
 
 static void print_head(FILE *out, const struct status_page *page) {
@@ -347,7 +350,8 @@ static void put_repair(struct json_writer *w, const struct shoal_swarm *swarm) {
     }
     JSON_PUT_OBJECT(w, "repair", json_uint("bytes_left", swarm->repair_left_bytes),
                     json_uint("bytes_per_second", swarm->repair_bytes_per_second),
-                    json_or_null(swarm->repair_left_ms > 0, json_uint("eta_ms", swarm->repair_left_ms)));
+                    json_or_null(swarm->repair_left_ms > 0, json_uint("eta_ms", swarm->repair_left_ms)),
+                    json_text("limit", swarm->repair_limit));
 }
 
 static void put_tolerance(struct json_writer *w, const struct shoal_swarm *swarm) {

@@ -131,6 +131,9 @@ static void abandon_attempt(struct fetch *x) {
 
 static void fetch_free(struct fetch *x) {
     TAILQ_REMOVE(&x->chunks->fetches, x, link);
+    if (is_read(x->purpose)) {
+        x->chunks->client_reads--;
+    }
     timer_stop(x->chunks->params.timers, &x->timeout);
     abandon_attempt(x);
     for (uint32_t i = 0; i < x->request_count; i++) {
@@ -146,10 +149,13 @@ static void fetch_finish(struct fetch *x, int status, uint8_t *bytes, size_t siz
     CHECK((status == 0) == (bytes != NULL));
     if (x->chunks->stopped) {
         free(bytes);
-    } else {
-        x->cb(x->ctx, status, bytes, size);
-        fetch_free(x);
+        return;
     }
+    if (is_read(x->purpose)) {
+        yield_note_client(x->chunks, size);
+    }
+    x->cb(x->ctx, status, bytes, size);
+    fetch_free(x);
 }
 
 /* Whether the status shows that a replica cannot supply the chunk. After a timeout, for example, it still may. */
@@ -666,13 +672,12 @@ static uint64_t late_after_ms(struct fetch *x, uint32_t node) {
     return own_ms + others_ms;
 }
 
-/* A voter's repair follows the clients of the groups that it leads. That of a learner relies on its sources. */
 static bool may_wait(const struct fetch *x) {
     struct groups *g = x->chunks->params.groups;
     if (x->purpose != FETCH_REPAIR || groups_pace(g)->has_priority) {
         return false;
     }
-    return groups_has_feature(g, FEATURE_PACED_SOURCES) && repair_is_learner(x->chunks, x->group);
+    return groups_has_feature(g, FEATURE_PACED_SOURCES);
 }
 
 static void request_next(struct fetch *x) {
@@ -794,6 +799,9 @@ static struct fetch *fetch_start(struct chunks *c, const struct digest *digest, 
     x->cb = cb;
     x->ctx = ctx;
     TAILQ_INSERT_TAIL(&c->fetches, x, link);
+    if (is_read(purpose)) {
+        c->client_reads++;
+    }
     groups_info(c->params.groups, x->group, &info);
     add_candidates(x, &info);
     x->timeout.fire = timeout_fire;

@@ -35,6 +35,8 @@ struct chunks {
         uint64_t began_ms, gather_ms;
     } batch;
 
+    uint32_t client_reads; /* fetches and gets for which a client waits (yield.c) */
+
     /* serve_get.c */
     bool compares_shard;    /* a peer doubted a local shard, and a fetch checks it */
     struct digest compared; /* the chunk of that shard */
@@ -88,6 +90,11 @@ bool chunks_reach_route(const struct chunks *c, uint32_t group); /* whether all 
 bool slow_disk_at(const struct chunks *c, uint32_t node);
 /* Whether some voters are slow, but a majority is not. Otherwise full copies would only add to the work (I14). */
 bool slow_disk_delays_shards(const struct chunks *c, uint32_t group);
+
+/* yield.c */
+void yield_note_client(struct chunks *c, size_t bytes); /* A client's read or write has ended. */
+/* Returns the time after which background work should try again, or 0 if it may start now. */
+uint64_t yield_wait_ms(struct chunks *c, enum pace_work work, enum pace_purpose purpose);
 
 /* sources.c */
 void sources_release(struct chunks *c);

@@ -80,11 +80,22 @@ static bool is_arriving(const struct chunks *c, uint32_t group) {
     return repair_is_learner(c, group) && groups_places(c->params.groups, group, groups_self(c->params.groups));
 }
 
+/* A substitute that runs out of space is overtaken by the placed nodes, so the arc does not wait for that space. */
+static bool is_relieved(const struct chunks *c, uint32_t group) {
+    const uint32_t *placed = NULL;
+    for (unsigned i = groups_placed(c->params.groups, group, &placed); i-- > 0;) {
+        if (placed[i] == groups_self(c->params.groups) || !peers_alive(c->params.peers, placed[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* After a restart no group is unverified, but a learner still lacks most of what its audit has not reached. */
 static void add_present(const struct repair *r, uint32_t group, struct repair_progress *out) {
     const struct repair_group *g = &r->groups[group];
     /* The flag outlasts the shortage until the next review. */
-    if (g->is_paused && !rebuild_space_is_ample(r->chunks->params.groups, group)) {
+    if (g->is_paused && !rebuild_space_is_ample(r->chunks->params.groups, group) && !is_relieved(r->chunks, group)) {
         out->paused_arcs++;
     }
     if (g->unverified || (g->audit != AUDIT_NONE && is_arriving(r->chunks, group))) {

@@ -15,12 +15,14 @@
 #include "node/base/container.h"
 #include "node/chunks/inspect.h"
 #include "node/chunks/repair_internal.h"
+#include "node/groups/placement/background.h"
 #include "node/groups/placement/slots.h"
 
 #define PULL_LOST 1             /* a status beside the errors */
 #define PULLS_MIN 8             /* These run even while the writes of clients fill the buffer. */
 #define FETCH_SHARES 16         /* A fetch takes two, or one if it reads shards, which are smaller. */
 #define BUFFERED_MAX (32 << 20) /* bytes that wait for the disk: one commit is gathered while another runs */
+#define SHARED_MAX (48 << 20)   /* the same beside the chunks of clients, which are refused at 64 MiB */
 #define BUFFERED_MS 500         /* The chunks of clients wait behind them, so a slow disk gets fewer. */
 #define OUTDATED_FAILURES_MAX 8 /* With the backoff they take about a minute. */
 
@@ -356,10 +358,10 @@ static void read_references(struct pull *p) {
 }
 
 /* Reads the references first, so that an unreferenced chunk is not requested forever. */
-static void pull_begin(struct pull *p, struct repair_item *it) {
+static void pull_begin(struct pull *p, struct repair_item *it, enum pace_purpose purpose) {
     const struct chunks *c = p->repair->chunks;
     CHECK(!p->item && it->state == ITEM_MISSING);
-    pace_spend(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_CHUNKS, CHUNK_STORED_MAX);
+    pace_spend(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_CHUNKS, purpose, CHUNK_STORED_MAX);
     p->size = p->shard_size = 0;
     p->k = 0;
     p->used = false;
@@ -375,12 +377,17 @@ static void pull_begin(struct pull *p, struct repair_item *it) {
     read_references(p);
 }
 
-static uint64_t buffered_max(const struct repair *r) {
+/* The disk takes chunks in the order of their arrival, so repair gets half of it only with half of the queue. */
+static bool is_buffer_full(const struct repair *r, uint64_t own_bytes) {
     const uint64_t rate = repair_progress_rate(r);
-    if (rate == 0) {
-        return BUFFERED_MAX;
+    const uint64_t waiting_bytes = r->chunks->waiting_bytes;
+    if (2 * own_bytes < waiting_bytes) {
+        return waiting_bytes >= SHARED_MAX;
     }
-    return MIN(rate * BUFFERED_MS / 1000, BUFFERED_MAX);
+    if (rate == 0) {
+        return waiting_bytes >= BUFFERED_MAX;
+    }
+    return waiting_bytes >= MIN(rate * BUFFERED_MS / 1000, BUFFERED_MAX);
 }
 
 /* Returns an idle pull if another may begin, and the number of running ones. Few fetches run at once, so that the
@@ -388,6 +395,7 @@ static uint64_t buffered_max(const struct repair *r) {
 static struct pull *find_idle_pull(struct repair *r, uint32_t *ret_running) {
     struct pull *idle = NULL;
     uint32_t shares = 0;
+    uint64_t own_bytes = 0;
     *ret_running = 0;
     for (struct pull *p = r->pulls; p < r->pulls + REPAIR_PULLS; p++) {
         if (!p->item) {
@@ -395,11 +403,12 @@ static struct pull *find_idle_pull(struct repair *r, uint32_t *ret_running) {
             continue;
         }
         (*ret_running)++;
+        own_bytes += p->shard_size > 0 ? p->shard_size : p->size;
         if (p->size == 0 || p->chunk) {
             shares += p->k > 0 ? 1 : 2;
         }
     }
-    if (*ret_running >= PULLS_MIN && r->chunks->waiting_bytes >= buffered_max(r)) {
+    if (*ret_running >= PULLS_MIN && is_buffer_full(r, own_bytes)) {
         return NULL;
     }
     return shares < FETCH_SHARES ? idle : NULL;
@@ -412,7 +421,7 @@ uint32_t chunks_running_pulls(const struct chunks *c) {
 }
 
 void repair_pull_some(struct repair *r) {
-    const struct chunks *c = r->chunks;
+    struct chunks *c = r->chunks;
     const uint64_t now = clock_now_ms(c->params.clock);
     uint32_t running;
     for (struct pull *p = find_idle_pull(r, &running); p; p = find_idle_pull(r, &running)) {
@@ -420,11 +429,13 @@ void repair_pull_some(struct repair *r) {
         if (!it) {
             return;
         }
-        const uint64_t wait_ms = pace_wait_ms(groups_pace(c->params.groups), now, PACE_CHUNKS);
+        const enum pace_purpose purpose =
+            background_purpose(c->params.groups, it->group, groups_self(c->params.groups));
+        const uint64_t wait_ms = yield_wait_ms(c, PACE_CHUNKS, purpose);
         if (wait_ms > 0) {
             timer_start(c->params.timers, &r->pause, now + wait_ms);
             return;
         }
-        pull_begin(p, it);
+        pull_begin(p, it, purpose);
     }
 }

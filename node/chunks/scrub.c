@@ -177,7 +177,11 @@ static uint64_t rate(const struct scrub *s) {
     return MAX(needed, SCRUB_RATE_MIN);
 }
 
+/* A rebuild counts as a client, because a missing copy is a greater risk than an unverified one. */
 static bool clients_wait(const struct chunks *c) {
+    if (clock_now_ms(c->params.clock) < groups_pace(c->params.groups)->restoring_until_ms) {
+        return true;
+    }
     return !TAILQ_EMPTY(&c->incoming) || !TAILQ_EMPTY(&c->writes) || c->params.hooks.busy(c->params.hooks.ctx);
 }
 

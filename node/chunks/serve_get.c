@@ -4,14 +4,13 @@
  * The client verifies the digest, so this node verifies its copy only when the client reports a mismatch. A shard with
  * a valid checksum is then compared with the chunk that the other shards decode to.
  *
- * A new replica leads no group, so it cannot tell that its pulls slow down clients. They therefore wait here for this
- * node's repair budget. */
+ * A node that repairs cannot see the clients of its sources, so its requests wait here for their share (pace.h). */
 #include <stdlib.h>
 
-#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/held.h"
 #include "node/chunks/internal.h"
+#include "node/groups/placement/background.h"
 
 #define DEFERRED_MS_MAX (CHUNKS_ATTEMPT_MS / 3) /* A request that timed out would be repeated (I14). */
 
@@ -19,6 +18,7 @@ struct chunk_reply {
     struct disk_op op;
     TAILQ_ENTRY(chunk_reply) link; /* while it is deferred */
     uint64_t due_ms;               /* likewise */
+    enum pace_purpose purpose;     /* likewise */
     struct chunks *chunks;
     struct peers_call *call;
     struct chunk_get_request req;
@@ -86,9 +86,19 @@ static void reply(struct chunk_reply *o, int status) {
     peers_reply(o->call, status, NULL, 0);
 }
 
+static void account(const struct chunk_reply *o) {
+    if (o->req.may_wait) {
+        pace_refund(groups_pace(o->chunks->params.groups), PACE_SUPPLY, CHUNK_STORED_MAX - o->size);
+    } else {
+        o->chunks->client_reads--;
+        yield_note_client(o->chunks, o->size);
+    }
+}
+
 static void outgoing_done(struct disk_op *op, int status) {
     struct chunk_reply *o = (struct chunk_reply *)op;
     if (!o->chunks->stopped) {
+        account(o);
         reply(o, status);
         repair_note_read(o->chunks, &o->req.digest, status, false);
         if (status == 0 && o->req.doubt && o->form == CHUNK_SHARD) {
@@ -99,24 +109,31 @@ static void outgoing_done(struct disk_op *op, int status) {
     free(o);
 }
 
-/* An overdue read is not charged, or the debt would grow without a bound. */
+/* Starts the read if the pace allows it. Otherwise returns the time after which to try again. */
+static uint64_t try_deferred(struct chunk_reply *o, uint64_t now_ms) {
+    struct chunks *c = o->chunks;
+    const uint64_t wait_ms = yield_wait_ms(c, PACE_SUPPLY, o->purpose);
+    if (wait_ms > 0 && now_ms < o->due_ms) {
+        return wait_ms;
+    }
+    pace_spend(groups_pace(c->params.groups), now_ms, PACE_SUPPLY, o->purpose, CHUNK_STORED_MAX);
+    TAILQ_REMOVE(&c->deferred_gets, o, link);
+    disk_read(c->params.disk, DISK_CHUNKS, &o->op);
+    return 0;
+}
+
+/* A read that restores a copy passes those that only move one. */
 static void start_deferred(struct timer *t) {
     struct chunks *c = CONTAINER(t, struct chunks, deferred_gets_timer);
-    struct pace *pace = groups_pace(c->params.groups);
     const uint64_t now_ms = clock_now_ms(c->params.clock);
-    while (!TAILQ_EMPTY(&c->deferred_gets) && !c->stopped) {
-        struct chunk_reply *o = TAILQ_FIRST(&c->deferred_gets);
-        const uint64_t wait_ms = pace_wait_ms(pace, now_ms, PACE_SUPPLY);
-        if (wait_ms > 0 && now_ms < o->due_ms) {
+    struct chunk_reply *next;
+    for (struct chunk_reply *o = TAILQ_FIRST(&c->deferred_gets); o && !c->stopped; o = next) {
+        next = TAILQ_NEXT(o, link);
+        const uint64_t wait_ms = try_deferred(o, now_ms);
+        if (wait_ms > 0) {
             t->fire = start_deferred;
-            timer_start(c->params.timers, t, MIN(now_ms + wait_ms, o->due_ms));
-            return;
+            timer_start(c->params.timers, t, now_ms + wait_ms);
         }
-        if (wait_ms == 0) {
-            pace_spend(pace, now_ms, PACE_SUPPLY, CHUNK_STORED_MAX);
-        }
-        TAILQ_REMOVE(&c->deferred_gets, o, link);
-        disk_read(c->params.disk, DISK_CHUNKS, &o->op);
     }
 }
 
@@ -139,9 +156,11 @@ void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *b
     o->chunks = c;
     o->call = call;
     if (!o->req.may_wait) {
+        c->client_reads++;
         disk_read(c->params.disk, DISK_CHUNKS, &o->op);
         return;
     }
+    o->purpose = background_purpose(c->params.groups, chunks_group_of(c, &o->req.digest), call->from);
     o->due_ms = clock_now_ms(c->params.clock) + DEFERRED_MS_MAX;
     TAILQ_INSERT_TAIL(&c->deferred_gets, o, link);
     start_deferred(&c->deferred_gets_timer);

@@ -164,6 +164,9 @@ static void write_done(struct disk_op *op, int status) {
     if (status == 0 && !a->before && !c->stopped) {
         repair_retry_if_lost(c, &a->digest);
     }
+    if (!a->any_version && !c->stopped) {
+        yield_note_client(c, a->size);
+    }
     if (a->is_batched) {
         batch_written(c);
     }

@@ -18,6 +18,7 @@
 #include "node/machine/files/marks.h"
 
 #define SWAP_MAGIC 0x53574150u
+#define SWAP_PURPOSE PACE_RESTORE /* Swaps free the space that decoded chunks take, so they get the same share. */
 #define SWAPS_AT_ONCE 4
 #define SWAP_RETRY_MS 2000
 
@@ -183,7 +184,8 @@ static void mark_read(void *ctx, int status, const struct raft_config *config, c
     } else if (rc != 0 || c->stopped || !may_swap(c, &run->digest, mark.k)) {
         run_end(run, SWAP_POSTPONED);
     } else {
-        pace_spend(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_CHUNKS, CHUNK_STORED_MAX);
+        pace_spend(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_CHUNKS, SWAP_PURPOSE,
+                   CHUNK_STORED_MAX);
         run->k = mark.k;
         run->slot = groups_slot(c->params.groups, chunks_group_of(c, &run->digest));
         run->op = (struct disk_op){.run = cut_run, .done = cut_done};
@@ -229,7 +231,7 @@ static void work(struct swaps *s) {
     const uint64_t now = clock_now_ms(p->clock);
     uint64_t wait_ms = 0;
     if (!TAILQ_EMPTY(&s->queued)) {
-        wait_ms = pace_wait_ms(groups_pace(p->groups), now, PACE_CHUNKS);
+        wait_ms = yield_wait_ms(s->chunks, PACE_CHUNKS, SWAP_PURPOSE);
     }
     if (wait_ms > 0) {
         timer_start(p->timers, &s->pause, now + wait_ms);

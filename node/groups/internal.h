@@ -89,7 +89,6 @@ struct precedent {
 struct pending {
     TAILQ_ENTRY(pending) link;
     uint64_t index, term;
-    uint64_t since_us;       /* Time of the proposal, by clock_exact_us. */
     struct peers_call *call; /* NULL once the response is sent. */
     size_t size;             /* Size of the entry. */
     enum early_response early;
@@ -382,6 +381,7 @@ struct snapshot_out {
     uint64_t index;      /* The receiver needs only the entries after this index; 0 until it is known. */
     uint64_t piece_last; /* Last entry in the piece of the backlog; 0 if that is empty. */
     uint64_t resume_ms;  /* End of the current pause. */
+    bool yields;         /* The next piece waits for the share of background work. */
     uint64_t commit;     /* The group's commit index when the transfer began. */
     unsigned fullness;   /* The receiver's, when the transfer began. */
     bool snapshot_sent;
@@ -444,11 +444,12 @@ struct groups {
     struct {
         struct persist_list gathered; /* Writes to submit at the end of this loop iteration. */
         struct journal journal;
-        uint64_t record;        /* Record number of the last operation submitted to the log writer. */
-        uint64_t bytes;         /* Sum of all retained logs. */
-        uint64_t excess;        /* Sum of each log's excess over compact_bytes. */
-        uint32_t compact_bytes; /* Compaction threshold: the tuned value, or a log's share of logs_bytes_max. */
-        uint64_t backlog_bytes; /* Sum of all backlogs. */
+        uint64_t record;         /* Record number of the last operation submitted to the log writer. */
+        uint64_t bytes;          /* Sum of all retained logs. */
+        uint64_t excess;         /* Sum of each log's excess over compact_bytes. */
+        uint32_t compact_bytes;  /* Compaction threshold: the tuned value, or a log's share of logs_bytes_max. */
+        uint64_t backlog_bytes;  /* Sum of all backlogs. */
+        uint32_t command_writes; /* Running operations with commands, for which clients wait. */
     } log;
 
     /* load.c */
@@ -938,11 +939,15 @@ bool roles_may_arrive(const struct replica *r, uint32_t node);
 /* Removes the witnesses from the new voters, unless the others are a majority or there are no others. */
 void roles_drop_witnesses(const struct groups *g, struct raft_config *joint);
 
-/* substitute.c: replicas of draining nodes whose assigned successors are unreachable */
+/* substitute.c: replicas on nodes outside the placement, while the assigned node is unreachable or still filling */
 /* Returns a draining voter, or else one that is out or gone, or NULL. */
 const struct raft_replica *substitute_leaver(const struct groups *g, const struct raft_config *config);
 bool substitute_fits(const struct groups *g, const struct raft_config *config, uint32_t node);
-uint32_t substitute_choose(const struct groups *g, const struct raft_config *config); /* Returns 0 if no node fits. */
+uint32_t substitute_choose(const struct replica *r, const struct raft_config *config); /* Returns 0 if no node fits. */
+/* Returns a survivor that should become a learner, because a lost copy would otherwise wait for a newcomer, or 0. */
+uint32_t substitute_for_newcomer(const struct replica *r, const struct raft_config *config);
+/* Returns whether a learner outside the placement should continue, because it restores a lost copy. */
+bool substitute_restores(const struct replica *r, const struct raft_config *config, uint32_t node);
 
 /* reconcile.c: the leader moves its group toward the placement */
 void reconcile_fire(struct timer *timer);

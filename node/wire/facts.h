@@ -60,7 +60,8 @@
     X(FORK_MARK, "`node` has given member `other` the enum fork_mark `value`")                                   \
     X(RIVAL, "`node` is in contact with node `other` of another history; `value` is an enum rival_state")        \
     X(LAYOUT, "`value` replicas, and the role `other` for `node` if any, are better; `text` states why")         \
-    X(LOSS, "an arc of `node` has a pending loss from `value` ms ago, with the enum loss_cause `other`")
+    X(LOSS, "an arc of `node` has a pending loss from `value` ms ago, with the enum loss_cause `other`")         \
+    X(REPAIR_LIMIT, "the enum pace_limit `value` holds back the background work of `node`; `text` states that")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -6,6 +6,7 @@
 
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
@@ -19,6 +20,7 @@
 #define GROUPS_MAX 65
 #define OUT_MS 8000
 #define NEVER_OUT_MS 3600000
+#define POLL_MS 100
 #define SOON_MS 30000
 #define LONG_MS 600000
 
@@ -268,8 +270,6 @@ void scenario_rebuild_windows(struct script *s) {
 
 #define FOUNDERS 3
 #define SEQUENCE_FILES 450
-#define YIELD_FILES 120
-#define LOAD_STEP_MS 10
 
 static uint64_t count_source_opens(struct sim_fixture *d) {
     uint64_t opens = 0;
@@ -297,59 +297,6 @@ void scenario_rebuild_sequence(struct script *s) {
     script_expect(s, opens < chunks / 2, "the sources open a file for most chunks");
     limit_repair(d, 4, 0);
     fixture_end(d);
-}
-
-static void load_committed(void *ctx, int status, const struct raft_config *config,
-                           const struct command_result *result) {
-    (void)ctx;
-    (void)status;
-    (void)config;
-    (void)result;
-}
-
-/* The confirmation of a reference that does not exist is a proposal like any other, and changes nothing. */
-static void propose(struct sim_fixture *d, uint32_t number) {
-    struct chunk_ref chunk = {.digest = {{(uint8_t)(number * 37)}}, .size = CHUNKY};
-    const struct command command = {.kind = COMMAND_REF_CONFIRM,
-                                    .u.refs = {.version = {{1}}, .chunks = &chunk, .chunk_count = 1}};
-    struct node *node = node_of(d, 1);
-    groups_command(node_groups(node), chunks_group_of(node_chunks(node), &chunk.digest), &command, SOON_MS,
-                   load_committed, NULL);
-}
-
-/* Returns the time in which a new node fetches its first sixty chunks, beside a proposal in every `every_ms`. */
-static uint32_t time_filling(struct script *s, uint32_t every_ms, enum client_priority priority) {
-    const struct fixture_options options = {.nodes = 4, .founders = FOUNDERS, .bits = 3, .unique = true};
-    struct sim_fixture *d = sim_fixture_new(s, &options);
-    uint32_t filling_ms = 0;
-    put_files(d, "file", YIELD_FILES, CHUNKY);
-    fixture_run_for(d, SOON_MS);
-    join_slowly(d, 4, 1);
-    (void)fixture_exchange(d, 4, &(const struct client_message){.kind = CLIENT_PRIORITY, .u.priority = priority});
-    for (uint32_t ms = 0; ms < LONG_MS && metrics_of(d, 4).chunks_repaired < YIELD_FILES / 2 && !s->failed;
-         ms += LOAD_STEP_MS) {
-        if (ms % every_ms == 0) {
-            propose(d, ms / every_ms);
-        }
-        if (ms == OUT_MS) { /* All replicas have arrived, and the sources know their load. */
-            limit_repair(d, 4, 0);
-        }
-        if (metrics_of(d, 4).chunks_repaired > YIELD_FILES / 10) {
-            filling_ms += LOAD_STEP_MS;
-        }
-        fixture_run_for(d, LOAD_STEP_MS);
-    }
-    script_log(s, "filling takes %" PRIu32 " ms", filling_ms);
-    fixture_end(d);
-    return filling_ms;
-}
-
-void scenario_rebuild_yields(struct script *s) {
-    const uint32_t loaded_ms = time_filling(s, LOAD_STEP_MS, CLIENT_PRIORITY_CLIENTS);
-    script_expect(s, time_filling(s, 200, CLIENT_PRIORITY_CLIENTS) < loaded_ms / 2,
-                  "a rebuild is not faster beside light use than under load");
-    script_expect(s, time_filling(s, LOAD_STEP_MS, CLIENT_PRIORITY_BACKGROUND) < loaded_ms / 2,
-                  "its priority does not speed up a rebuild");
 }
 
 /* ---- a replacement ----------------------------------------------------------------------------------------------- */
@@ -385,41 +332,185 @@ void scenario_rebuild_replacement(struct script *s) {
     fixture_end(d);
 }
 
-static uint64_t count_repaired(struct sim_fixture *d) {
-    uint64_t count = 0;
-    for (uint32_t host = 1; host <= FOUNDERS; host++) {
-        count += metrics_of(d, host).chunks_repaired;
+/* A second new node takes over some of the arcs that the first is still fetching. */
+void scenario_rebuild_superseded(struct script *s) {
+    const struct fixture_options options = {.nodes = 5, .founders = FOUNDERS, .bits = 5, .unique = true};
+    const uint32_t first = 4, second = 5;
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    struct arrivals before = {d, first, {false}}, after = before;
+    uint32_t superseded = 0;
+    put_files(d, "file", 300, CHUNKY);
+    join_slowly(d, first, CHUNKY);
+    fixture_run_for(d, 5000);
+    note_placed(d, &before);
+    join_slowly(d, second, CHUNKY);
+    fixture_run_for(d, 5000);
+    note_placed(d, &after);
+    for (uint32_t group = 1; group < group_count(d); group++) {
+        if (before.is_awaited[group] && !after.is_awaited[group] && !votes(d, first, group)) {
+            superseded++;
+            script_expect(s, !fixture_info(d, first, group).here, "a node fetches an arc that another has taken over");
+        }
     }
-    return count;
+    script_require(s, superseded > 0, "the first node loses an arc before it has filled");
+    limit_repair(d, first, 0);
+    limit_repair(d, second, 0);
+    fixture_end(d);
 }
 
-void scenario_rebuild_superseded(struct script *s) {
-    const struct fixture_options options = {.nodes = 5, .founders = 4, .bits = 3, .unique = true};
-    const uint32_t lost = 4, heir = 5;
-    struct sim_fixture *d = sim_fixture_new(s, &options);
-    put_files(d, "file", 200, CHUNKY);
-    for (uint32_t host = 1; host <= FOUNDERS; host++) {
-        limit_repair(d, host, CHUNKY);
-    }
-    const uint32_t lost_number = number_of(d, lost);
-    fixture_crash(d, lost, SIM_CRASH_POWER);
-    fixture_run_for(d, 5000);
-    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, lost_number, false) == 0, "the lost node cannot be removed");
-    fixture_run_for(d, 5000);
-    join_slowly(d, heir, CHUNKY);
-    fixture_run_for(d, 5000);
-
-    const uint64_t before = count_repaired(d);
-    script_require(s, before > 0 && before < 75, "the survivors have begun to rebuild");
-    fixture_run_for(d, 10000);
-    script_expect(s, count_repaired(d) == before, "the survivors fetch arcs that the replacement has taken over");
-    for (uint32_t host = 1; host <= heir; host++) {
-        if (host != lost) {
-            limit_repair(d, host, 0);
+/* Returns the fewest voters that any arc has on running hosts. */
+static uint32_t fewest_copies(struct sim_fixture *d) {
+    uint32_t fewest = UINT32_MAX;
+    for (uint32_t group = 1; group < group_count(d); group++) {
+        uint32_t copies = 0;
+        for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+            copies += node_of(d, host) && votes(d, host, group);
         }
+        fewest = MIN(fewest, copies);
+    }
+    return fewest;
+}
+
+/* The count takes too long to follow every event. */
+static bool await_copies(struct sim_fixture *d, uint32_t limit_ms) {
+    for (uint32_t ms = 0; ms < limit_ms && !d->script->failed; ms += POLL_MS) {
+        if (fewest_copies(d) == 3) {
+            return true;
+        }
+        fixture_run_for(d, POLL_MS);
+    }
+    return false;
+}
+
+static void limit_all(struct sim_fixture *d, uint64_t bytes_per_second) {
+    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+        if (node_of(d, host)) {
+            limit_repair(d, host, bytes_per_second);
+        }
+    }
+}
+
+enum replacement { REPLACED_NEVER, REPLACED_AFTER_REMOVAL, REPLACED_BEFORE_REMOVAL };
+#define EQUALS 8
+#define EQUAL_RATE CHUNKY
+
+/* One of eight equally limited nodes is lost and removed. */
+static struct sim_fixture *lose_one(struct script *s, enum replacement replacement) {
+    const struct fixture_options options = {.nodes = EQUALS + (replacement != REPLACED_NEVER),
+                                            .founders = EQUALS,
+                                            .bits = 6,
+                                            .out_after_ms = NEVER_OUT_MS,
+                                            .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    const uint32_t lost_number = number_of(d, EQUALS);
+    put_files(d, "file", 400, CHUNKY);
+    limit_all(d, EQUAL_RATE);
+    fixture_crash(d, EQUALS, SIM_CRASH_POWER);
+    fixture_run_for(d, 5000);
+    if (replacement == REPLACED_BEFORE_REMOVAL) {
+        join_slowly(d, EQUALS + 1, EQUAL_RATE);
+        fixture_run_for(d, 2000);
+    }
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, lost_number, false) == 0, "the lost node cannot be removed");
+    if (replacement == REPLACED_AFTER_REMOVAL) {
+        join_slowly(d, EQUALS + 1, EQUAL_RATE);
+    }
+    return d;
+}
+
+/* Returns the most chunks that one node has fetched when all arcs have their copies again. That decides the time. */
+static uint64_t busiest_share(struct script *s, enum replacement replacement) {
+    struct sim_fixture *d = lose_one(s, replacement);
+    uint64_t most = 0;
+    script_expect(s, await_copies(d, LONG_MS), "the copies do not return");
+    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+        if (host != EQUALS) {
+            most = MAX(most, metrics_of(d, host).chunks_repaired);
+        }
+    }
+    script_log(s, "the busiest node has fetched %" PRIu64 " chunks", most);
+    limit_all(d, 0);
+    fixture_end(d);
+    return most;
+}
+
+void scenario_rebuild_survivors_first(struct script *s) {
+    const uint64_t alone = busiest_share(s, REPLACED_NEVER);
+    script_expect(s, busiest_share(s, REPLACED_AFTER_REMOVAL) <= alone * 5 / 4, "a replacement delays the copies");
+}
+
+/* The newcomer has begun with its share of all arcs. The survivors are drawn, so their shares vary more. */
+void scenario_rebuild_beside_newcomer(struct script *s) {
+    const uint64_t lost_chunks = 400 * 3 / EQUALS;
+    script_expect(s, busiest_share(s, REPLACED_BEFORE_REMOVAL) <= lost_chunks / 3, "the copies wait for the newcomer");
+}
+
+/* The survivors run out of space after they have begun, so the replacement must restore the copies. */
+void scenario_rebuild_survivors_full(struct script *s) {
+    struct sim_fixture *d = lose_one(s, REPLACED_AFTER_REMOVAL);
+    fixture_run_for(d, 3000);
+    script_require(s, !s->failed && fewest_copies(d) == 2, "the survivors are still rebuilding");
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t host = 1; host < EQUALS; host++) {
+        sim_disk_fill(fixture_host(d, host), RESERVE + 2 * MIB);
+    }
+    fixture_run_for(d, 10000);
+    script_expect(s, fixture_remedy(d, "copies") != REMEDY_ADD_CAPACITY, "the status demands space that is not needed");
+    limit_all(d, 0);
+    script_expect(s, await_copies(d, SOON_MS), "the copies wait for survivors without space");
+    for (uint32_t host = 1; host < EQUALS; host++) {
+        sim_disk_fill(fixture_host(d, host), SIM_DISK_EMPTY);
     }
     fixture_end(d);
 }
+
+/* ---- a second loss ----------------------------------------------------------------------------------------------- */
+
+static enum member_state state_of(struct sim_fixture *d, uint32_t number) {
+    if (d->script->failed) {
+        return MEMBER_UP;
+    }
+    return members_find(node_members(node_of(d, 1)), number)->state;
+}
+
+void scenario_rebuild_second_loss(struct script *s) {
+    const struct fixture_options options = {
+        .nodes = 7, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    const uint32_t first = number_of(d, 7), second = number_of(d, 6);
+    put_files(d, "file", 200, CHUNKY);
+    limit_all(d, CHUNKY / 4);
+    fixture_crash(d, 7, SIM_CRASH_POWER);
+    fixture_run_for(d, 2 * OUT_MS);
+    script_require(s, state_of(d, first) == MEMBER_OUT, "the first node is out");
+
+    fixture_crash(d, 6, SIM_CRASH_POWER);
+    fixture_run_for(d, 2 * OUT_MS);
+    script_require(s, metrics_of(d, 1).repair_left_bytes + metrics_of(d, 2).repair_left_bytes > 0, "a rebuild runs");
+    script_expect(s, state_of(d, second) == MEMBER_OUT, "the second node waits for the rebuild of the first");
+    limit_all(d, 0);
+    fixture_end(d);
+}
+
+/* The root group has lost its quorum, so no node can be marked out. */
+void scenario_out_overdue(struct script *s) {
+    const struct fixture_options options = {.nodes = 7, .bits = 3, .out_after_ms = OUT_MS};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    uint32_t crashed = 0;
+    for (uint32_t host = 2; host <= options.nodes && crashed < 2 && !s->failed; host++) {
+        if (votes(d, host, GROUPS_ROOT)) {
+            fixture_crash(d, host, SIM_CRASH_POWER);
+            crashed++;
+        }
+    }
+    fixture_run_for(d, OUT_MS / 2);
+    script_require(s, fixture_next_out_ms(d) < OUT_MS, "the status counts down");
+    fixture_run_for(d, 2 * OUT_MS);
+    script_expect(s, fixture_next_out_ms(d) == CLIENT_NEVER, "the status announces a time that has long passed");
+    fixture_end(d);
+}
+
+/* ---- the estimate ------------------------------------------------------------------------------------------------ */
 
 /* The size of an unlisted arc comes from the disks of other nodes, so the rate must count stored bytes too. */
 void scenario_rebuild_coded_left(struct script *s) {

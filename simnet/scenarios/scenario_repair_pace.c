@@ -8,9 +8,9 @@
 #define PACE_BITS 6
 #define PACE_GROUPS (1 + (1 << PACE_BITS))
 #define PACE_OUT_MS 8000
-#define PACE_REQUEST_MS 40 /* Interval between puts, which cycle through PACE_NAMES names. */
+#define PACE_REQUEST_MS 20 /* Interval between puts, which cycle through PACE_NAMES names. */
 #define PACE_NAMES 64
-#define PACE_SOON_MS 500
+#define PACE_SOON_MS 120
 
 /* The state of the groups just after two nodes are lost, before repair begins. */
 struct losses {
@@ -98,7 +98,7 @@ void scenario_repair_beside_users(struct script *s) {
         twice += l.copies[group] == 3;
     }
     script_require(s, twice > 0 && twice < missing, "some groups have lost more than others");
-    for (uint32_t i = 0; i < 100 && !any_begun(&l); i++) {
+    for (uint32_t i = 0; i < 200 && !any_begun(&l); i++) {
         request_for_a_while(d, PACE_REQUEST_MS, &requested);
     }
     script_require(s, any_begun(&l), "groups move");

@@ -153,8 +153,14 @@
     X(rebuild_order_audits, "rebuild-order-audits", "the same if repair can track few of the missing chunks")          \
     X(rebuild_windows, "rebuild-windows", "I6, a new replica votes only after the last window of its audit")           \
     X(rebuild_sequence, "rebuild-sequence", "the sources of a rebuild read their files in order")                      \
-    X(rebuild_yields, "rebuild-yields", "a rebuild slows down for real load, unless the operator gives it priority")   \
-    X(rebuild_superseded, "rebuild-superseded", "the survivors stop their rebuild when a replacement joins")           \
+    X(rebuild_share, "rebuild-share", "a rebuild gets half of the time beside clients, and all that they leave idle")  \
+    X(rebalance_share, "rebalance-share", "rebalancing yields further, also to the clients of its sources")            \
+    X(rebuild_superseded, "rebuild-superseded", "a learner stops fetching an arc that goes to another node")           \
+    X(rebuild_survivors_first, "rebuild-survivors-first", "the survivors continue when a replacement joins")           \
+    X(rebuild_beside_newcomer, "rebuild-beside-newcomer", "they also begin if it has joined before the removal")       \
+    X(rebuild_survivors_full, "rebuild-survivors-full", "a replacement overtakes survivors that run out of space")     \
+    X(rebuild_second_loss, "rebuild-second-loss", "a second dead node goes out during the rebuild of the first")       \
+    X(out_overdue, "out-overdue", "status stops counting down if a node cannot be marked out")                         \
     X(rebuild_coded_left, "rebuild-coded-left", "the data left of a coded rebuild counts shards, as disk usage does")  \
     X(rebuild_replacement, "rebuild-replacement", "a new disk gets the arcs of the old one, in the time shown")        \
     X(learner_suspected, "learner-suspected", "a node becomes unreachable while it receives its first replicas")       \

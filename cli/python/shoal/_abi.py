@@ -126,6 +126,7 @@ class Swarm(Structure):
         ("repair_left_bytes", c_uint64),
         ("repair_bytes_per_second", c_uint64),
         ("repair_left_ms", c_uint64),
+        ("repair_limit", c_char_p),
     ]
 
 

@@ -10,7 +10,8 @@
  * learners, and reaches the placement in one joint configuration (I24).
  *
  * A voter that its own node has tombstoned is removed first, and then replaced in the same way under a new id. If a
- * voter is draining and the missing nodes of the placement are unreachable, a substitute becomes the learner.
+ * voter is draining and the missing nodes of the placement are unreachable, a substitute becomes the learner. So
+ * does a survivor, if a voter is lost and its assigned successor is a newcomer (substitute.c).
  *
  * A part-time node that the placement gives no vote stays a learner, or becomes one. So does the witness of a last
  * server. Moves ignore such learners. */
@@ -89,13 +90,16 @@ static uint32_t substitute(const struct replica *r, const struct raft_config *co
     if (!needs_substitute(r, config, goal)) {
         return 0;
     }
-    return substitute_choose(r->groups, config);
+    return substitute_choose(r, config);
 }
 
 static bool is_wanted(const struct replica *r, const struct raft_config *config, const struct goal *goal,
                       uint32_t node) {
     if (goal_has(goal, node)) {
         return groups_member_role(r->groups, node) == MEMBER_STEADY || roles_may_arrive(r, node);
+    }
+    if (substitute_restores(r, config, node)) {
+        return true;
     }
     return needs_substitute(r, config, goal) && substitute_fits(r->groups, config, node);
 }
@@ -531,14 +535,17 @@ static enum replica_progress begin_addition(struct replica *r, const struct raft
     return MOVING;
 }
 
-/* Of several learners, the one in the highest state goes first. */
+/* Of several learners, the one in the highest state goes first, and then the latest. */
 enum learner_state { LEARNER_UNREACHABLE, LEARNER_LACKS_SPACE, LEARNER_ADVANCES };
 
-static enum learner_state learner_state_of(const struct groups *g, uint32_t node) {
-    if (!peers_alive(g->params.peers, node)) {
+static enum learner_state learner_state_of(const struct replica *r, const struct raft_replica *row) {
+    if (!peers_alive(r->groups->params.peers, row->node)) {
         return LEARNER_UNREACHABLE;
     }
-    return rebuild_space_is_short_at(g, node) ? LEARNER_LACKS_SPACE : LEARNER_ADVANCES;
+    if (r->refusers & refuser_bit(row->id)) {
+        return LEARNER_LACKS_SPACE;
+    }
+    return rebuild_space_is_short_at(r->groups, row->node) ? LEARNER_LACKS_SPACE : LEARNER_ADVANCES;
 }
 
 /* Returns the learner that is to be promoted or dropped next, or NULL. */
@@ -556,7 +563,7 @@ static const struct raft_replica *moving_learner(const struct replica *r, const 
             }
             return row;
         }
-        if (!found || learner_state_of(r->groups, row->node) > learner_state_of(r->groups, found->node)) {
+        if (!found || learner_state_of(r, row) > learner_state_of(r, found)) {
             found = row;
         }
     }
@@ -699,7 +706,7 @@ static enum replica_progress prepare_learners(struct replica *r, const struct ra
         if (row->flags != RAFT_LEARNER || !goal_has(goal, row->node)) {
             continue;
         }
-        const enum learner_state state = learner_state_of(r->groups, row->node);
+        const enum learner_state state = learner_state_of(r, row);
         if (state == LEARNER_UNREACHABLE || is_full(r->groups, row->node)) {
             return WAITING;
         }
@@ -747,7 +754,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
     const struct goal goal = goal_of(r);
     const struct raft_replica *learner = moving_learner(r, config, &goal);
     uint32_t missing = 0;
-    const enum learner_state state = learner ? learner_state_of(r->groups, learner->node) : LEARNER_UNREACHABLE;
+    const enum learner_state state = learner ? learner_state_of(r, learner) : LEARNER_UNREACHABLE;
     if (state != LEARNER_ADVANCES) {
         /* Only one request can be outstanding. A learner that advances goes first: a removed node may never respond. */
         send_removals(r, config);
@@ -760,6 +767,10 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
     }
     if (needs_direct_change(r, config, &goal)) {
         return step_directly(r, status, config, &goal, may_start);
+    }
+    const uint32_t survivor = substitute_for_newcomer(r, config);
+    if (survivor != 0) {
+        return begin_addition(r, config, survivor, may_start);
     }
     if (learner) {
         const uint64_t config_index = config->index;
@@ -899,14 +910,13 @@ static uint32_t start_moves(struct groups *g, uint32_t reachable, uint32_t *movi
         if (r->move.reachable != reachable) {
             continue;
         }
-        if (!reconcile_is_thin(r) && pace_wait_ms(&g->pace, now, PACE_MOVES) != 0) {
+        if (!reconcile_is_thin(r) && !pace_admits_move(&g->pace, now)) {
             continue;
         }
         r->move.reachable = 0;
         stepped++;
         if (step(r, true) == MOVING) {
             (*moving)++;
-            pace_spend(&g->pace, now, PACE_MOVES, PACE_MOVE);
         }
     }
     return stepped;

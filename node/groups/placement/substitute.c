@@ -1,7 +1,13 @@
-/* Chooses a node that takes a draining node's replica while the node that the placement assigns is unreachable. The
- * substitute holds the replica until that node returns or is marked out. For a part-time node that takes days, so the
- * replica of a lost node then gets a substitute too. */
+/* Chooses a node outside the placement for a replica, which moves on to the assigned node later. There are two causes:
+ *
+ * - The assigned node is unreachable, and a node drains. The substitute holds the replica until that node returns or is
+ *   marked out. For a part-time node that takes days, so the replica of a lost node then gets a substitute too.
+ * - The assigned node is a newcomer, and a voter is lost. A replacement is assigned all arcs of its predecessor, and
+ * one disk would take many times as long as all survivors together. */
 #include "node/groups/internal.h"
+#include "node/groups/placement/rebuild_space.h"
+
+#define SAMPLE_ARCS 64 /* Every step of a move tests for newcomers, so it cannot visit all arcs. */
 
 const struct raft_replica *substitute_leaver(const struct groups *g, const struct raft_config *config) {
     const struct raft_replica *lost = NULL;
@@ -54,15 +60,32 @@ bool substitute_fits(const struct groups *g, const struct raft_config *config, u
     return count_neighbours(g, config, member).on_host < placement_host_limit(g->placement);
 }
 
+/* A copy in a zone that has one already would restore the count, but not the tolerance. */
+static bool relieves(const struct replica *r, const struct raft_config *config, const struct member *member,
+                     const struct member *newcomer) {
+    const struct groups *g = r->groups;
+    if (groups_places(g, r->group, member->node)) {
+        return false;
+    }
+    if (member->fit.is_limited || rebuild_space_is_short_at(g, member->node)) {
+        return false;
+    }
+    return count_neighbours(g, config, member).in_zone <= count_neighbours(g, config, newcomer).in_zone;
+}
+
 /* Among the candidates in the least used zones, each group draws one with a probability in proportion to its space
- * (weighted reservoir sampling). */
-uint32_t substitute_choose(const struct groups *g, const struct raft_config *config) {
+ * (weighted reservoir sampling). `newcomer` is the node that the candidates would relieve, or NULL. */
+static uint32_t draw(const struct replica *r, const struct raft_config *config, const struct member *newcomer) {
+    const struct groups *g = r->groups;
     uint32_t chosen = 0;
     uint32_t fewest = UINT32_MAX;
     uint64_t total = 0;
     for (size_t i = 0; i < members_count(g->members); i++) {
         const struct member *member = members_at(g->members, i);
         if (raft_config_find_node(config, member->node) || !substitute_fits(g, config, member->node)) {
+            continue;
+        }
+        if (newcomer && !relieves(r, config, member, newcomer)) {
             continue;
         }
         uint32_t in_zone = count_neighbours(g, config, member).in_zone;
@@ -80,4 +103,81 @@ uint32_t substitute_choose(const struct groups *g, const struct raft_config *con
         }
     }
     return chosen;
+}
+
+uint32_t substitute_choose(const struct replica *r, const struct raft_config *config) {
+    return draw(r, config, NULL);
+}
+
+/* ---- restoring a lost copy before a newcomer has filled ---- */
+
+/* Returns whether the group has the placed number of voters, but a steady one of them is lost. */
+static bool awaits_restoring(const struct replica *r, const struct raft_config *config) {
+    const struct groups *g = r->groups;
+    const struct raft_replica *leaver = substitute_leaver(g, config);
+    const uint32_t *placed = NULL;
+    unsigned voters = 0;
+    if (!leaver || groups_member_state(g, leaver->node) == MEMBER_DRAINING) {
+        return false;
+    }
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (config->replicas[i].flags & RAFT_VOTER) {
+            voters++;
+        }
+    }
+    return voters == groups_placed(g, r->group, &placed) && groups_member_role(g, leaver->node) == MEMBER_STEADY;
+}
+
+/* A newcomer votes in less than half of the arcs that the placement gives it. */
+static bool is_newcomer(const struct groups *g, uint32_t node) {
+    uint32_t placed = 0, held = 0;
+    for (uint32_t group = GROUPS_ROOT + 1; group < g->count && placed < SAMPLE_ARCS; group++) {
+        if (groups_places(g, group, node)) {
+            placed++;
+            held += route_has_node(groups_route(g, group), node);
+        }
+    }
+    return 2 * held < placed && groups_member_role(g, node) == MEMBER_STEADY;
+}
+
+/* Returns a node of the placement that has no vote, or NULL unless all such nodes are newcomers. */
+static const struct member *awaited_newcomer(const struct replica *r, const struct raft_config *config) {
+    const struct member *newcomer = NULL;
+    const uint32_t *placed = NULL;
+    for (unsigned i = groups_placed(r->groups, r->group, &placed); i-- > 0;) {
+        const struct raft_replica *row = raft_config_find_node(config, placed[i]);
+        if (row && (row->flags & RAFT_VOTER)) {
+            continue;
+        }
+        if (!is_newcomer(r->groups, placed[i])) {
+            return NULL;
+        }
+        newcomer = groups_member(r->groups, placed[i]);
+    }
+    return newcomer;
+}
+
+static bool has_substitute(const struct replica *r, const struct raft_config *config) {
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if (row->flags == RAFT_LEARNER && !groups_places(r->groups, r->group, row->node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The root group has no chunks, so a newcomer completes it at once. */
+uint32_t substitute_for_newcomer(const struct replica *r, const struct raft_config *config) {
+    if (r->group == GROUPS_ROOT || !awaits_restoring(r, config) || has_substitute(r, config)) {
+        return 0;
+    }
+    const struct member *newcomer = awaited_newcomer(r, config);
+    if (!newcomer) {
+        return 0;
+    }
+    return draw(r, config, newcomer);
+}
+
+bool substitute_restores(const struct replica *r, const struct raft_config *config, uint32_t node) {
+    return awaits_restoring(r, config) && substitute_fits(r->groups, config, node);
 }

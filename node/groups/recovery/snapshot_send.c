@@ -12,6 +12,7 @@
 #include "node/base/backoff.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/groups/placement/background.h"
 
 #define REFUSALS_MAX 5      /* Times that the pause after a refusal doubles. */
 #define REFUSALS_BUSY 2     /* The same while the state or the free space changes. */
@@ -267,10 +268,17 @@ static void snapshot_again_fire(struct timer *timer) {
 
 static void snapshot_next_fire(struct timer *timer);
 
-/* Reads the next piece after the pacing delay, without checking the budget again. Every transfer has paid for its
- * pieces, so none waits longer than another. */
+static enum pace_purpose purpose_of(const struct snapshot_out *s) {
+    return background_purpose(s->groups, s->group, s->node);
+}
+
+/* Reads the next piece after the pacing delay, without checking the operator's limit again. Every transfer has paid for
+ * its pieces, so none waits longer than another. */
 static void snapshot_next(struct snapshot_out *s) {
     s->acked_ms = now_of(s);
+    if (s->yields && s->resume_ms <= s->acked_ms) {
+        s->resume_ms = s->acked_ms + background_wait_ms(s->groups, PACE_SNAPSHOTS, purpose_of(s));
+    }
     if (!state_view_review(&s->view)) {
         give_up_later(s);
     } else if (s->acked_ms >= s->resume_ms || state_view_is_urgent(&s->view)) {
@@ -321,8 +329,9 @@ static void snapshot_acknowledged(void *ctx, int status, const uint8_t *body, si
     bool is_urgent = !r || reconcile_is_thin(r) || !reconcile_goes_on(r, (struct member_domain){.node = s->node}) ||
                      backlog_is_over_budget(r);
     s->resume_ms = 0;
-    if (!is_urgent) {
-        s->resume_ms = now_of(s) + pace_wait_ms(&s->groups->pace, now_of(s), PACE_SNAPSHOTS);
+    s->yields = !is_urgent;
+    if (s->yields) {
+        s->resume_ms = now_of(s) + pace_limit_wait_ms(&s->groups->pace, now_of(s));
     }
     snapshot_next(s);
 }
@@ -343,7 +352,7 @@ static void snapshot_send(struct snapshot_out *s) {
     }
 
     s->index = s->row.index;
-    pace_spend(&g->pace, now_of(s), PACE_SNAPSHOTS, s->piece.size);
+    pace_spend(&g->pace, now_of(s), PACE_SNAPSHOTS, purpose_of(s), s->piece.size);
     struct snapshot_piece piece = {.group = s->group,
                                    .from = s->from,
                                    .to = s->to,

@@ -107,7 +107,6 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     pending->size = data.size;
     pending->tree = tree;
     pending->tree_group = is_of_tree ? r->group : 0;
-    pending->since_us = clock_exact_us(g->params.clock);
     struct raft_event ev = {.kind = RAFT_EV_PROPOSE, .propose = {.data = data.bytes, .size = data.size}};
     int rc = replica_step(r, &ev);
     if (rc) {

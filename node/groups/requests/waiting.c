@@ -38,7 +38,6 @@ void pending_reply(struct groups *g, struct pending *pending, const struct raft_
     }
     buf_release(&body);
     pending->call = NULL;
-    pace_proposed(&g->pace, clock_now_ms(g->params.clock), clock_exact_us(g->params.clock) - pending->since_us);
 }
 
 /* Returns whether the proposal is still in the log. The message that ends a leadership may also replace its last

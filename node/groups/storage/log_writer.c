@@ -14,6 +14,7 @@ struct log_op {
     uint64_t record;                /* Record number: the count of these operations over all incarnations. */
     uint64_t bytes;                 /* Size of the new entries, excluding rewritten ones. */
     uint64_t drop_first, drop_last; /* Range of batches to delete; 0 if none. */
+    bool has_commands;              /* Among the new entries. Those of elections and moves are no sign of clients. */
     struct persist_list items;
 };
 
@@ -86,6 +87,10 @@ static void log_op_done(struct disk_op *op, int status) {
     struct log_op *write = (struct log_op *)op;
     CHECK(status == 0); /* A failed write stops the node without calling back. */
     liveness_watch_end(write->groups, WATCH_LOG);
+    if (write->has_commands) {
+        write->groups->log.command_writes--;
+        pace_note_clients(&write->groups->pace, clock_now_ms(write->groups->params.clock), PACE_OF_LOGS, 0);
+    }
     /* Peers must get the record number before any vote or acknowledgement that it covers. */
     peers_set_record(write->groups->params.peers, write->record);
     while (!STAILQ_EMPTY(&write->items)) {
@@ -200,6 +205,15 @@ static void note_batch(struct groups *g, struct log_op *write) {
     }
 }
 
+static bool has_command(const struct persist_item *item) {
+    for (uint32_t i = 0; i < item->count; i++) {
+        if (item->entries[i]->kind == RAFT_ENTRY_COMMAND) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Takes up to one batch of the collected writes. */
 static struct log_op *take_gathered(struct groups *g) {
     struct log_op *write = calloc(1, sizeof(*write));
@@ -214,6 +228,7 @@ static struct log_op *take_gathered(struct groups *g) {
         STAILQ_INSERT_TAIL(&write->items, item, link);
         if (in_journal(item)) {
             write->bytes += journal_run_bytes(item->entries, item->count);
+            write->has_commands |= has_command(item);
         }
     }
     return write;
@@ -231,6 +246,9 @@ void log_writer_flush(struct groups *g) {
         if (write->batch) {
             note_batch(g, write);
             journal_earn(&g->log.journal, write->bytes + BATCH_PADDING);
+        }
+        if (write->has_commands) {
+            g->log.command_writes++;
         }
         watch_begin(g, WATCH_LOG);
         disk_write(g->params.disk, DISK_LOG, &write->op);

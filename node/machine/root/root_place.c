@@ -1,5 +1,5 @@
 /* Gives a member that comes up for the first time its place on the ring. It takes over that of a lost member, and with
- * it the same arcs, so a replacement moves no data between the other nodes. dht/README.md gives the rules. */
+ * it the same arcs, so the other nodes end with the arcs that they had. dht/README.md gives the rules. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"

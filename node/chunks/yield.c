@@ -1,0 +1,23 @@
+/* Reports the clients' use of the chunk disk and of the link to the pace of background work (node/base/pace.h). */
+#include "node/chunks/internal.h"
+#include "node/groups/placement/background.h"
+
+void yield_note_client(struct chunks *c, size_t bytes) {
+    pace_note_clients(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_OF_CHUNKS, bytes);
+}
+
+static bool has_client_transfers(const struct chunks *c) {
+    const bool writes = !TAILQ_EMPTY(&c->incoming) || !TAILQ_EMPTY(&c->writes) || !TAILQ_EMPTY(&c->shard_writes);
+    return writes || c->client_reads > 0;
+}
+
+uint64_t yield_wait_ms(struct chunks *c, enum pace_work work, enum pace_purpose purpose) {
+    if (has_client_transfers(c)) {
+        yield_note_client(c, 0);
+    }
+    const uint64_t share_ms = background_wait_ms(c->params.groups, work, purpose);
+    if (share_ms > 0 || work == PACE_SUPPLY) {
+        return share_ms;
+    }
+    return pace_limit_wait_ms(groups_pace(c->params.groups), clock_now_ms(c->params.clock));
+}

@@ -1,0 +1,188 @@
+/* Scenarios about the share of the time that repair gets beside clients. A new node fills over limited links. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "simnet/scenarios/remedies.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define FOUNDERS 3
+#define NEWCOMER 4
+#define CHUNKY 40000 /* Bytes. Large enough to be stored in chunks. */
+#define LINK_BYTES_PER_MS 600
+#define STEP_MS 10
+#define SETTLE_MS 400 /* The running fetches end within this time. */
+#define SOON_MS 30000
+
+enum load { LOAD_NONE, LOAD_LIGHT, LOAD_WRITES, LOAD_READS };
+
+struct filling {
+    struct sim_fixture *fixture;
+    uint32_t group; /* that the load writes to */
+};
+
+static struct node *node_of(const struct filling *f, uint32_t host) {
+    return swarm_node(&f->fixture->stage.swarm, host)->node;
+}
+
+static uint32_t number_of(const struct filling *f, uint32_t host) {
+    return swarm_node(&f->fixture->stage.swarm, host)->number;
+}
+
+static void limit_links(const struct filling *f, uint32_t bytes_per_ms) {
+    struct sim *sim = f->fixture->stage.swarm.sim;
+    for (uint32_t host = 1; host <= FOUNDERS; host++) {
+        struct sim_link link;
+        sim_link_get(sim, host, NEWCOMER, &link);
+        link.bytes_per_ms = bytes_per_ms;
+        sim_link_set(sim, host, NEWCOMER, &link);
+    }
+}
+
+/* With four replicas the new node adds a copy to every arc. With three it only takes over copies. */
+static struct filling begin_filling(struct script *s, uint32_t replicas, int files) {
+    const struct fixture_options options = {
+        .nodes = NEWCOMER, .founders = FOUNDERS, .bits = 3, .replicas = replicas, .near = true, .unique = true};
+    struct filling f = {.fixture = sim_fixture_new(s, &options), .group = 1};
+    for (int i = 0; i < files; i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "file%d", i);
+        const int rc = fixture_put(f.fixture, 1, name, CHUNKY);
+        script_expect(s, rc == 0, "the put of %s fails: %s", name, err_name(rc));
+    }
+    fixture_run_for(f.fixture, SOON_MS);
+    limit_links(&f, LINK_BYTES_PER_MS);
+    fixture_join(f.fixture, NEWCOMER, 1);
+    script_require(s, fixture_ready(f.fixture, NEWCOMER, SOON_MS), "the new node starts");
+    for (uint32_t ms = 0; ms < SOON_MS && !s->failed; ms += STEP_MS) {
+        if (node_metrics(node_of(&f, NEWCOMER))->chunks_repaired > 0) {
+            break;
+        }
+        fixture_run_for(f.fixture, STEP_MS);
+    }
+    return f;
+}
+
+static void end_filling(const struct filling *f) {
+    const bool is_filling = !f->fixture->script->failed && node_metrics(node_of(f, NEWCOMER))->repair_left_bytes > 0;
+    script_require(f->fixture->script, is_filling, "the new node has had work throughout");
+    limit_links(f, 0);
+    fixture_end(f->fixture);
+}
+
+static void set_priority(const struct filling *f, uint32_t host, enum client_priority priority) {
+    const struct client_message request = {.kind = CLIENT_PRIORITY, .u.priority = priority};
+    (void)fixture_exchange(f->fixture, host, &request);
+}
+
+static void write_committed(void *ctx, int status, const struct raft_config *config,
+                            const struct command_result *result) {
+    (void)ctx;
+    (void)status;
+    (void)config;
+    (void)result;
+}
+
+/* The confirmation of a reference that does not exist is a proposal like any other, and changes nothing. */
+static void write_once(const struct filling *f) {
+    struct node *node = node_of(f, 1);
+    struct chunk_ref chunk = {.size = CHUNKY};
+    while (chunks_group_of(node_chunks(node), &chunk.digest) != f->group) {
+        chunk.digest.bytes[0]++;
+    }
+    const struct command command = {.kind = COMMAND_REF_CONFIRM,
+                                    .u.refs = {.version = {{1}}, .chunks = &chunk, .chunk_count = 1}};
+    groups_command(node_groups(node), f->group, &command, SOON_MS, write_committed, NULL);
+}
+
+static void read_ended(void *ctx, int status, const uint8_t *body, size_t size) {
+    (void)ctx;
+    (void)status;
+    (void)body;
+    (void)size;
+}
+
+/* Another node reads for its client. The chunk does not exist, so that takes no bandwidth from the rebuild. */
+static void read_once(const struct filling *f) {
+    struct buf body;
+    buf_init(&body, PEER_BODY_MAX);
+    chunk_get_encode(&(const struct chunk_get_request){.digest = {{1}}}, &body);
+    peers_request(node_peers(node_of(f, 1)), number_of(f, NEWCOMER), LANE_BULK, OP_CHUNK_GET, &body, SOON_MS,
+                  read_ended, NULL);
+    buf_release(&body);
+}
+
+static void run_load(const struct filling *f, enum load load, uint32_t lasts_ms) {
+    for (uint32_t ms = 0; ms < lasts_ms && !f->fixture->script->failed; ms += STEP_MS) {
+        if (load == LOAD_WRITES || (load == LOAD_LIGHT && ms % 200 == 0)) {
+            write_once(f);
+        } else if (load == LOAD_READS) {
+            read_once(f);
+        }
+        fixture_run_for(f->fixture, STEP_MS);
+    }
+}
+
+/* Returns the chunks that the new node fetches in one period. */
+static uint64_t rate_beside(const struct filling *f, enum load load) {
+    struct script *s = f->fixture->script;
+    run_load(f, load, SETTLE_MS);
+    if (s->failed) {
+        return 0;
+    }
+    const uint64_t before = node_metrics(node_of(f, NEWCOMER))->chunks_repaired;
+    run_load(f, load, PACE_PERIOD_MS);
+    const uint64_t count = node_metrics(node_of(f, NEWCOMER))->chunks_repaired - before;
+    script_log(s, "%" PRIu64 " chunks in a period beside load %d", count, (int)load);
+    return count;
+}
+
+static void expect_limit(const struct filling *f, uint32_t host, enum pace_limit limit, const char *words) {
+    const struct fact fact = fixture_fact(f->fixture, FACT_REPAIR_LIMIT, number_of(f, host));
+    script_expect(f->fixture->script, fact.value == limit && strstr(fact.text, words),
+                  "the status shows the limit '%s'", fact.text);
+}
+
+void scenario_rebuild_share(struct script *s) {
+    const struct filling f = begin_filling(s, NEWCOMER, 500);
+    for (uint32_t host = 1; host <= FOUNDERS; host++) {
+        set_priority(&f, host, CLIENT_PRIORITY_BACKGROUND); /* Only the new node yields. */
+    }
+    const uint64_t idle = rate_beside(&f, LOAD_NONE);
+    expect_limit(&f, NEWCOMER, PACE_LIMIT_NONE, "disks and links");
+    script_expect(s, rate_beside(&f, LOAD_LIGHT) >= idle * 8 / 10, "a rebuild leaves idle time unused");
+
+    for (enum load load = LOAD_WRITES; load <= LOAD_READS; load++) {
+        const uint64_t loaded = rate_beside(&f, load);
+        script_expect(s, loaded >= idle * 4 / 10, "a rebuild gets too little beside clients");
+        script_expect(s, loaded <= idle * 3 / 4, "a rebuild leaves too little to clients");
+    }
+    expect_limit(&f, NEWCOMER, PACE_LIMIT_RESTORE_SHARE, "--priority background");
+    set_priority(&f, NEWCOMER, CLIENT_PRIORITY_BACKGROUND);
+    script_expect(s, rate_beside(&f, LOAD_WRITES) >= idle * 8 / 10, "its priority does not speed up a rebuild");
+    end_filling(&f);
+}
+
+/* The clients write to an arc that the new node does not get, so only its sources see them. */
+void scenario_rebalance_share(struct script *s) {
+    struct filling f = begin_filling(s, FOUNDERS, 450);
+    const uint64_t idle = rate_beside(&f, LOAD_NONE);
+    while (!s->failed && groups_places(node_groups(node_of(&f, 1)), f.group, number_of(&f, NEWCOMER))) {
+        f.group++;
+    }
+    const uint64_t loaded = rate_beside(&f, LOAD_WRITES);
+    script_expect(s, loaded > 0, "rebalancing stops beside clients");
+    script_expect(s, loaded <= idle * 4 / 10, "rebalancing takes as much as a rebuild");
+    set_priority(&f, NEWCOMER, CLIENT_PRIORITY_BACKGROUND);
+    expect_limit(&f, 1, PACE_LIMIT_REBALANCE_SHARE, "--priority background");
+    script_expect(s, rate_beside(&f, LOAD_WRITES) >= idle * 8 / 10, "the sources ignore the priority of the new node");
+
+    const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = CLIENT_BANDWIDTH_MIN};
+    (void)fixture_exchange(f.fixture, NEWCOMER, &limit);
+    fixture_run_for(f.fixture, PACE_PERIOD_MS);
+    expect_limit(&f, NEWCOMER, PACE_LIMIT_OPERATOR, "--background none");
+    (void)fixture_exchange(f.fixture, NEWCOMER, &(const struct client_message){.kind = CLIENT_BANDWIDTH});
+    script_expect(s, rate_beside(&f, LOAD_NONE) >= idle / 2, "the rate stays low without the limit");
+    end_filling(&f);
+}
