@@ -69,7 +69,7 @@ BEGIN {
     if (shell && !skipped) {
         print "block", shell >(out "/steps")
     }
-    previous = shell
+    previous = skipped ? 0 : shell
     fenced = shell = skipped = 0
     next
 }
@@ -80,6 +80,10 @@ BEGIN {
     shell = $0 ~ /```(sh|bash|shell|console)$/ ? FNR : 0
     console = $0 ~ /```console$/
     quotes = $0 ~ /```text$/ ? previous : 0
+    if ($0 ~ /```text$/ && !quotes && !skipped) {
+        print FILENAME ":" FNR ": no test compares this output"
+        exit 1
+    }
     next
 }
 

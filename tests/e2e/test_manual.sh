@@ -8,6 +8,7 @@
 #
 # Output is compared through manual_mask.sed. A block fenced as console is a session: its lines that start with "$ " run on a
 # terminal, which must then show exactly that block. A text block directly after an sh block quotes whole lines of its output.
+# Any other text block needs the marker skip, whose reason names the test that compares it.
 #
 # Readers do not see the markers, which are HTML comments on a line of their own:
 #
