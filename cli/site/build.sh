@@ -22,6 +22,8 @@ fi
 cmake -DSOURCE="$top" -DOUT="$pages" '-DOTHERS=README.md;CHANGELOG.md;crypto/TRUST.md;node/base/METRICS.md' \
     -P "$top/cli/packaging/stage_docs.cmake"
 sed -i 's/^ *<!-- .* -->$//' "$pages"/*.md "$pages"/manual/*.md
+# Python-Markdown needs four spaces for the body of a numbered step, and a blank line before the next step.
+sed -i '/^[0-9]\. /,/^[^ 0-9]/ { s/^   /    /; s/^[2-9]\. /\n&/; }' "$pages"/*.md "$pages"/manual/*.md
 cp "$here/site.css" "$pages"
 
 mkdir "$pages/commands"

@@ -9,7 +9,9 @@ theme:
 extra_css: [site.css]
 markdown_extensions:
   - pymdownx.superfences # for code in list items
-  - pymdownx.highlight
+  - pymdownx.highlight:
+      pygments_lang_class: true # for site.css
+  - sane_lists # An interrupted list keeps its numbers.
   - toc:
       permalink: true
 nav:

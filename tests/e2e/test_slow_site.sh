@@ -9,6 +9,7 @@ for page in manual/tutorial commands/put; do
     grep -q "\"$page.html" "$work/site/html/search/search_index.json" || fail "the search lacks $page"
 done
 ! grep -rlE --include='*.html' '```|\|---' "$work/site/html" || fail "these pages show raw Markdown"
+! grep -rlE --include='*.html' '<ol start|^[0-9]\. ' "$work/site/html" || fail "these pages have broken lists of steps"
 
 mkdir -p "$work/tree/cli/manual"
 cp -r "$site" "$work/tree/cli"
