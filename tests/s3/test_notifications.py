@@ -176,6 +176,19 @@ def test_an_event_describes_its_object(receiver: Receiver, notifier: Gateway, s3
     }
 
 
+def test_the_event_in_the_manual(receiver: Receiver, notifier: Gateway, s3: Any, bucket: str) -> None:
+    def masked(event: Json) -> str:
+        return re.sub(r'"(eventTime|principalId|sequencer|eTag)": "[^"]+"', r"\1", json.dumps(event, sort_keys=True))
+
+    page = (pathlib.Path(__file__).resolve().parents[2] / "cli/manual/s3-events.md").read_text()
+    (shown,) = re.findall(r"```json\n(.*?)```", page.replace("photos", bucket), re.DOTALL)
+    set_rules(notifier, bucket, rule())
+    s3.put_object(Bucket=bucket, Key="my cat.jpg", Body=bytes(48213), ContentType="image/jpeg")
+    receiver.expect(bucket, {"my cat.jpg": [PUT]})
+    body = next(post[2] for post in receiver.posts if post[2]["Key"] == f"{bucket}/my cat.jpg")
+    assert masked(body) == masked(json.loads(shown))
+
+
 def test_a_header_that_is_not_utf8_gives_valid_json(receiver: Receiver, notifier: Gateway, bucket: str) -> None:
     set_rules(notifier, bucket, rule())
     headers = {"content-type": "text/\udce9", "x-amz-meta-a": "\udcb0\udcff", "x-amz-meta-b": "é"}  # raw bytes, and UTF-8
