@@ -53,6 +53,15 @@ static uint64_t stored_bytes(const struct disaster *d) {
     return bytes;
 }
 
+/* Small files lie in the metadata, which space_of counts as taken. */
+static uint64_t chunked_bytes(const struct disaster *d) {
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        bytes += d->files[i].size > INLINE_MAX ? d->files[i].size : 0;
+    }
+    return bytes;
+}
+
 /* The steady hosts up to `last`, without the host `except`. */
 struct steady_hosts {
     unsigned count;
@@ -225,7 +234,7 @@ bool household_check_voters(struct disaster *d, unsigned before) {
             continue;
         }
         steady += has_role(d, host, MEMBER_STEADY);
-        ample += space_of(d, host) + OVERHEAD_BYTES >= stored_bytes(d);
+        ample += space_of(d, host) + OVERHEAD_BYTES >= chunked_bytes(d);
         if (ample >= MAX(steady, 1)) {
             floor = MIN(floor, MAX(steady, 1));
         }
