@@ -62,7 +62,8 @@ static void take_interrupt(struct bench *b) {
     if (b->phase == BENCH_FILLING) {
         return;
     }
-    sys_interrupt_take(b->params->interrupt_fd);
+    while (sys_interrupt_take(b->params->interrupt_fd) != 0) {
+    }
     if (again) {
         b->fatal = ERR_ABORTED;
     }

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/signalfd.h>
-#include <unistd.h>
 
 #include "cli/jobs/job_print.h"
 #include "cli/jobs/run_batch.h"
@@ -16,6 +14,7 @@
 #include "cli/term/json.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "node/system/interrupt.h"
 
 #define TICK_MS 250              /* between checks of the deadline and of standard input */
 #define EXPLAIN_AFTER_MS 1000    /* without a running task */
@@ -274,12 +273,12 @@ static void explain_departure(const struct run_monitor *m, const char *cause) {
 
 /* The first signal stops the job. Returns false after the second, which ends the wait for that. */
 static bool take_signal(struct run_monitor *m) {
-    struct signalfd_siginfo info;
-    if (read(m->p.signal_fd, &info, sizeof(info)) != sizeof(info)) {
+    const int number = sys_interrupt_take(m->p.signal_fd);
+    if (number == 0) {
         return true;
     }
     const bool first = m->outcome.signal == 0 && !m->outcome.finished;
-    m->outcome.signal = (int)info.ssi_signo;
+    m->outcome.signal = number;
     m->stopping = true;
     if (!first && !m->outcome.finished) {
         explain_departure(m, "interrupted");

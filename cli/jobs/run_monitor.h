@@ -16,7 +16,7 @@ struct run_monitor_params {
     struct shoal_op *view; /* of shoal_pool_watch */
     const struct shoal_submission *submission;
     const struct run_stdin *input;
-    int signal_fd; /* a signalfd, which is also the handle's interrupt */
+    int signal_fd; /* of a struct interrupt; it also interrupts the handle */
 };
 
 struct run_outcome {

@@ -14,8 +14,7 @@ bool interrupt_came(int fd) {
 }
 
 void interrupt_take(struct interrupt *in) {
-    if (in->fd >= 0) {
-        sys_interrupt_take(in->fd);
+    while (sys_interrupt_take(in->fd) != 0) {
     }
 }
 

@@ -6,8 +6,8 @@
 
 /* Returns a descriptor that is readable while such a signal is pending. After -1, the signals act as usual. */
 int sys_interrupt_open(sigset_t *ret_before);
-/* Discards the pending signals. */
-void sys_interrupt_take(int fd);
+/* Consumes a pending signal and returns its number, or 0 if there is none. */
+int sys_interrupt_take(int fd);
 /* A pending signal has its usual effect when the outermost use ends. */
 void sys_interrupt_close(int fd, const sigset_t *before);
 

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
-#include <sys/signalfd.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -20,6 +19,7 @@
 #include "cli/term/command.h"
 #include "cli/term/interrupt.h"
 #include "crypto/count_of.h"
+#include "node/system/interrupt.h"
 #include "node/system/libc.h"
 #include "node/system/power.h"
 
@@ -111,8 +111,8 @@ static bool read_requests(struct fuse_adapter *adapter, struct fuse_buf *buffer)
 }
 
 static bool take_stop_signal(int signal_fd) {
-    struct signalfd_siginfo info;
-    return read(signal_fd, &info, sizeof(info)) == sizeof(info) && info.ssi_signo != SIGHUP;
+    const int number = sys_interrupt_take(signal_fd);
+    return number != 0 && number != SIGHUP;
 }
 
 static void serve(struct fuse_adapter *adapter, int signal_fd) {

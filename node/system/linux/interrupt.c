@@ -30,10 +30,12 @@ int sys_interrupt_open(sigset_t *ret_before) {
     return fd;
 }
 
-void sys_interrupt_take(int fd) {
+int sys_interrupt_take(int fd) {
     struct signalfd_siginfo taken;
-    while (read(fd, &taken, sizeof(taken)) > 0) {
+    if (read(fd, &taken, sizeof(taken)) != sizeof(taken)) {
+        return 0;
     }
+    return (int)taken.ssi_signo;
 }
 
 void sys_interrupt_close(int fd, const sigset_t *before) {

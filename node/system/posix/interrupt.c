@@ -65,9 +65,12 @@ int sys_interrupt_open(sigset_t *ret_before) {
     return fd;
 }
 
-void sys_interrupt_take(int fd) {
+int sys_interrupt_take(int fd) {
+    if (fd < 0) {
+        return 0;
+    }
     CHECK(fd == deferral.waker.fd);
-    (void)take_pending();
+    return take_pending();
 }
 
 void sys_interrupt_close(int fd, const sigset_t *before) {

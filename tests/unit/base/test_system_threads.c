@@ -135,7 +135,8 @@ TEST(a_signal_waits_for_the_outermost_interrupt_unless_it_is_taken) {
     const int outer = sys_interrupt_open(&outer_mask), inner = sys_interrupt_open(&inner_mask);
     assert_int_equal(raise(SIGTERM), 0);
     assert_true(is_readable(inner, LIMIT_MS));
-    sys_interrupt_take(inner);
+    assert_int_equal(sys_interrupt_take(inner), SIGTERM);
+    assert_int_equal(sys_interrupt_take(inner), 0);
     assert_false(is_readable(outer, 0));
 
     assert_int_equal(raise(SIGTERM), 0);
