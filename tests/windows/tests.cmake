@@ -14,6 +14,7 @@ function(shoal_unit_tests library)
     get_filename_component(name ${source} NAME)
     add_executable(${name} ${tests}/unit/${source}.c)
     target_link_libraries(${name} PRIVATE test_runner ${library} shoal_options)
+    target_compile_options(${name} PRIVATE -O0) # Test code takes longer to optimize than to run.
     add_dependencies(checked ${name})
     add_test(NAME ${name} COMMAND sh ${tests}/windows/wine.sh $<TARGET_FILE:${name}>)
     set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 600)
@@ -22,9 +23,11 @@ endfunction()
 
 shoal_unit_tests(shoal_base base/test_codec base/test_libc ../windows/test_pipe)
 shoal_unit_tests(shoal_cli tree/test_cli_plan tree/test_cli_tree tree/test_cli_volume)
-shoal_unit_tests(shoal_uv base/test_system_threads store/test_chunk_forms store/test_chunks store/test_disk_budget store/test_heap
-                 store/test_store store/test_store_corruption
-                 wire/test_command wire/test_frame wire/test_wire_client wire/test_wire_peer wire/test_wire_raft)
+# The store's other tests replace system calls of Linux, or need holes, /proc, fork or resource limits.
+shoal_unit_tests(shoal_uv base/test_system_threads store/test_chunk_files_threads store/test_chunk_forms store/test_chunks
+                 store/test_disk_budget store/test_heap store/test_parts store/test_store store/test_store_corruption
+                 store/test_store_log store/test_store_structure store/test_uv_disk
+                 wire/test_command wire/test_frame wire/test_name wire/test_wire_client wire/test_wire_peer wire/test_wire_raft)
 
 # The simulator runs one seed at a time here, with its stores in memory.
 set_property(SOURCE simnet/runner/minimize.c simnet/runner/pool.c simnet/world/lmdb_file.c simnet/world/scratch.c

@@ -1,16 +1,18 @@
 /* The store of chunks in many files: its index, compaction, crashes, corruption, and readers on other threads. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
+#ifdef _WIN32
+#include <windows.h>
+#else
+#include <sys/syscall.h>
+#endif
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
@@ -18,6 +20,7 @@
 #include "node/store/inspect.h"
 #include "node/store/chunk_files/span_internal.h"
 #include "node/system/disk.h"
+#include "node/system/system.h"
 #include "tests/unit/linux_forms.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
@@ -28,6 +31,7 @@
 #define STEP_BYTES (1u << 20)
 #define STEPS_MAX 2000
 #define READERS 3
+#define DESCRIPTORS_MAX 2048
 
 struct files {
     char directory[SCRATCH_SIZE], path[PATH_MAX];
@@ -44,6 +48,20 @@ static bool has_holes = true;
 static int punch_error; /* without holes; 0: punching succeeds, and frees nothing */
 static atomic_uint checked_runs;
 
+#ifdef _WIN32
+static BOOL WINAPI flush_file(HANDLE file) {
+    (void)file;
+    if (syncs_left == 0) {
+        SetLastError(ERROR_IO_DEVICE);
+        return FALSE;
+    }
+    syncs_left--;
+    return TRUE;
+}
+
+/* The store and LMDB call the system through this pointer. */
+BOOL(WINAPI *imported_flush)(HANDLE) __asm__("__imp_FlushFileBuffers") = flush_file;
+#else
 /* The store and LMDB call these four instead of the C library's. */
 int fdatasync(int fildes) {
     (void)fildes;
@@ -71,22 +89,35 @@ off_t lseek(int fd, off_t offset, int whence) {
     checked_runs += whence == SEEK_DATA;
     return syscall(SYS_lseek, fd, offset, whence);
 }
+#endif
 
 static const char *path_of(struct files *f, const char *name) {
     (void)snprintf(f->path, sizeof(f->path), "%s/%s", f->directory, name);
     return f->path;
 }
 
-static size_t matches(const char *pattern) {
-    glob_t found = {0};
-    (void)glob(pattern, 0, NULL, &found);
-    const size_t count = found.gl_pathc;
-    globfree(&found);
+/* Counts the names in a directory that start with a digit. */
+static size_t count_numbered(const char *directory) {
+    size_t count = 0;
+    DIR *listing = opendir(directory);
+    assert_non_null(listing);
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+        count += entry->d_name[0] >= '0' && entry->d_name[0] <= '9';
+    }
+    (void)closedir(listing);
+    return count;
+}
+
+static size_t count_descriptors(void) {
+    size_t count = 0;
+    for (int fd = 0; fd < DESCRIPTORS_MAX; fd++) {
+        count += fcntl(fd, F_GETFD) >= 0;
+    }
     return count;
 }
 
 static bool exists(struct files *f, const char *name) {
-    return matches(path_of(f, name)) > 0;
+    return access(path_of(f, name), F_OK) == 0;
 }
 
 static void close_store(struct files *f) {
@@ -205,18 +236,29 @@ static void expect_chunks(struct files *f) {
     assert_int_equal(listed, expected);
 }
 
+/* The caller frees the bytes. */
+static uint8_t *read_whole(int fd, size_t *ret_size) {
+    assert_true(fd >= 0);
+    *ret_size = (size_t)lseek(fd, 0, SEEK_END);
+    uint8_t *bytes = malloc(*ret_size);
+    assert_non_null(bytes);
+    assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
+    assert_int_equal(sys_read_all(fd, bytes, *ret_size), *ret_size);
+    return bytes;
+}
+
 /* Flips a bit at `offset` in each occurrence of `pattern` in a file. */
 static void flip(struct files *f, const char *name, struct slice pattern, size_t offset) {
-    int fd = open(path_of(f, name), O_RDWR | O_CLOEXEC);
-    assert_true(fd >= 0);
-    const size_t size = (size_t)lseek(fd, 0, SEEK_END);
-    uint8_t *map = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    uint8_t *at = memmem(map, size, pattern.bytes, pattern.size);
+    size_t size;
+    const int fd = open(path_of(f, name), O_RDWR | O_CLOEXEC);
+    uint8_t *bytes = read_whole(fd, &size);
+    uint8_t *at = memmem(bytes, size, pattern.bytes, pattern.size);
     assert_non_null(at);
-    for (; at; at = memmem(at, size - (size_t)(at - map), pattern.bytes, pattern.size)) {
+    for (; at; at = memmem(at, size - (size_t)(at - bytes), pattern.bytes, pattern.size)) {
         at[offset] ^= 0x40;
+        assert_int_equal(pwrite(fd, at + offset, 1, at + offset - bytes), 1);
     }
-    munmap(map, size);
+    free(bytes);
     close(fd);
 }
 
@@ -242,7 +284,7 @@ TEST(a_fragmented_file_is_left_once_that_is_allowed, setup, teardown) {
     set_chunks(f, 0, 1, true);
     assert_int_equal(settle(f), 0);
     assert_int_equal(format_of(f), STORE_FORMAT);
-    assert_false(exists(f, "*/data.mdb"));
+    assert_int_equal(count_numbered(f->directory), 0);
 
     store_span_allow(f->store, SPAN_INDEXED);
     set_chunks(f, 1, 1, true);
@@ -256,7 +298,7 @@ TEST(a_fragmented_file_is_left_once_that_is_allowed, setup, teardown) {
 
 TEST(many_small_files_need_few_descriptors_and_are_merged, setup, teardown) {
     struct files *f = *state;
-    const size_t descriptors = matches("/proc/self/fd/*");
+    const size_t descriptors = count_descriptors();
     f->options.file_bytes = CHUNK_BYTES;
     reopen(f);
     store_span_allow(f->store, SPAN_INDEXED);
@@ -265,13 +307,13 @@ TEST(many_small_files_need_few_descriptors_and_are_merged, setup, teardown) {
         assert_int_equal(settle(f), 0);
     }
     expect_chunks(f);
-    assert_true(matches(path_of(f, "[1-9]*")) >= 259);
-    assert_true(matches("/proc/self/fd/*") <= descriptors + 8);
+    assert_true(count_numbered(f->directory) >= 259);
+    assert_true(count_descriptors() <= descriptors + 8);
 
     f->options.file_bytes = f->options.map_size;
     reopen(f);
     assert_int_equal(settle(f), 0);
-    assert_int_equal(matches(path_of(f, "[1-9]*")), 1);
+    assert_int_equal(count_numbered(f->directory), 1);
     expect_chunks(f);
 }
 
@@ -418,9 +460,10 @@ TEST(the_index_does_not_vouch_for_files_that_were_swapped, setup, teardown) {
 static void copy_file(struct files *f, const char *from, const char *to) {
     const int source = open(path_of(f, from), O_RDONLY | O_CLOEXEC);
     const int target = open(path_of(f, to), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    assert_true(source >= 0 && target >= 0);
-    const ssize_t size = lseek(source, 0, SEEK_END);
-    assert_int_equal(sendfile(target, source, &(off_t){0}, (size_t)size), size);
+    size_t size;
+    uint8_t *bytes = read_whole(source, &size);
+    assert_true(sys_write_all(target, bytes, size));
+    free(bytes);
     close(source);
     close(target);
 }
@@ -573,6 +616,7 @@ TEST(a_file_with_a_corrupt_name_is_reported_and_kept, setup, teardown) {
     assert_true(exists(f, "1/data.mdb"));
 }
 
+#ifndef _WIN32
 TEST(idle_files_give_way_when_descriptors_run_out, setup, teardown) {
     struct files *f = *state;
     struct rlimit usual;
@@ -580,11 +624,12 @@ TEST(idle_files_give_way_when_descriptors_run_out, setup, teardown) {
     f->options.idle_files_max = 12;
     reopen(f);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){matches("/proc/self/fd/*") + 4, usual.rlim_max}), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){count_descriptors() + 5, usual.rlim_max}), 0);
     expect_chunks(f);
     set_chunks(f, PER_FILE, 1, false);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
 }
+#endif
 
 TEST(a_system_without_holes_returns_the_space_of_its_only_target, setup, teardown) {
     struct files *f = *state;
@@ -691,7 +736,7 @@ TEST(without_holes_one_file_serves_deletions_from_its_free_pages, setup, teardow
     reopen(f);
     store_span_allow(f->store, SPAN_INDEXED);
     fill_files(f, 4);
-    assert_false(exists(f, "*/data.mdb"));
+    assert_int_equal(count_numbered(f->directory), 0);
     assert_int_equal(format_of(f), STORE_FORMAT);
 
     set_chunks(f, 0, PER_FILE - 1, false);

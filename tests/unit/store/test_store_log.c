@@ -23,7 +23,7 @@
 #include "tests/unit/store_use.h"
 #include "tests/unit/child_process.h"
 
-#define MAP_SIZE (64u << 20)
+#define MAP_SIZE (2u << 20) /* On Windows, each crash copies a file of this length. */
 #define MAP_SMALL (256u << 10)
 #define SEGMENT_BYTES (64u << 10)
 #define BLOCK 4096

@@ -15,6 +15,7 @@
 
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/repair/originals.h"
 #include "node/store/store.h"
@@ -31,6 +32,7 @@
 #define LOWER_AT 12 /* the end of the offsets of its entries */
 #define SECTOR 512
 #define TXN_AT (16 + 128) /* offset in a meta page */
+#define LAST_PAGE_AT (16 + 120)
 #define FREE_ENTRIES_AT (16 + 56)
 #define KEY_SIZE 40
 #define VALUE_MAX 70000
@@ -113,12 +115,22 @@ static void put_all(struct world *w) {
     assert_int_equal(store_commit(t), 0);
 }
 
+static size_t bytes_of_pages(int fd) {
+    uint64_t last[2];
+    assert_int_equal(pread(fd, &last[0], sizeof(last[0]), LAST_PAGE_AT), sizeof(last[0]));
+    assert_int_equal(pread(fd, &last[1], sizeof(last[1]), PAGE + LAST_PAGE_AT), sizeof(last[1]));
+    return (MAX(last[0], last[1]) + 1) * PAGE;
+}
+
 static void read_file(struct world *w) {
     struct stat st = {.st_size = 1};
     int fd = open(w->file, O_RDONLY);
     assert_true(fd >= 0 && fstat(fd, &st) == 0);
     free(w->whole);
     w->size = (size_t)st.st_size;
+    if (w->size >= MAP_SIZE) { /* On Windows, an open file is as long as its map. */
+        w->size = bytes_of_pages(fd);
+    }
     w->whole = malloc(w->size);
     assert_non_null(w->whole);
     assert_int_equal(pread(fd, w->whole, w->size, 0), w->size);

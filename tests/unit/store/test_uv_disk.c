@@ -337,6 +337,7 @@ TEST(test_environments_do_not_wait_for_each_other, setup, teardown) {
     free(b);
 }
 
+#ifndef _WIN32
 /* A view lives for a whole snapshot transfer, so it must not accumulate the rows that it reads. */
 TEST(test_a_view_retains_no_pages_that_it_read, setup, teardown) {
     struct place *p = *state;
@@ -360,6 +361,7 @@ TEST(test_a_view_retains_no_pages_that_it_read, setup, teardown) {
     free(writes);
     free(reads);
 }
+#endif
 
 /* The pending operations of each store determine which disk is reported as hung. */
 TEST(test_a_view_read_is_pending_in_its_own_store, setup, teardown) {
@@ -382,6 +384,7 @@ TEST(test_a_view_read_is_pending_in_its_own_store, setup, teardown) {
     free(m);
 }
 
+#ifndef _WIN32
 /* Reads everything, and records the process's heap usage. */
 static int run_hold(struct txn *txn, struct disk_op *op) {
     struct probe *b = (struct probe *)op;
@@ -416,6 +419,7 @@ TEST(test_a_transaction_retains_no_pages_that_it_read, setup, teardown) {
     free(writes);
     free(reads);
 }
+#endif
 
 TEST(test_closing_commits_pending_writes, setup, teardown) {
     struct place *p = *state;

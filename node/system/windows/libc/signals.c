@@ -23,7 +23,7 @@ int sigaction(int number, const struct sigaction *action, struct sigaction *ret_
 }
 
 __p_sig_fn_t signal(int number, __p_sig_fn_t handler) {
-    struct sigaction before;
+    struct sigaction before = {0};
     if (sigaction(number, &(struct sigaction){.sa_handler = handler}, &before) != 0) {
         return SIG_ERR;
     }
@@ -32,7 +32,7 @@ __p_sig_fn_t signal(int number, __p_sig_fn_t handler) {
 
 /* Returns false if the signal has its default effect. */
 static bool deliver(int number) {
-    struct sigaction action;
+    struct sigaction action = {0};
     if (sigaction(number, NULL, &action) != 0 || action.sa_handler == SIG_DFL) {
         return false;
     }
