@@ -239,7 +239,7 @@ if(TARGET shoal)
       list(APPEND labels threads) # together they reach what threads share
     endif()
     set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900
-                         ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
+                         ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE};FORMS=${SHOAL_SYSTEM}")
     # ctest starts the tests with the highest cost first, so that no long test runs alone at the end.
     if(name MATCHES "^e2e_(slow_.*|addresses|captured_member|crowd|lives|membership|power_cuts|spaces|compat_.*|upgrade.*)$")
       set_tests_properties(${name} PROPERTIES COST 50)

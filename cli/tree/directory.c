@@ -114,6 +114,7 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
         scan.accepts_vanished = options->plan.skip_unchanged;
         scan.drops_acls = !options->policy.xattrs;
     } else {
+        scan.removes_abandoned = !options->dry_run;
         scan.only_stored = !options->plan.delete_extra;
         scan.policy.xattrs &= options->plan.skip_unchanged && !options->policy.nothing;
     }

@@ -30,6 +30,7 @@
 #define UNFINISHED_MODE (SYS_HAS_MODES ? 0600 : 0666)
 #define PART_SUFFIX ".shoal-part"
 #define PART_STEM_DIGEST_SIZE 16
+#define SWEPT_NAMES_MAX 10000 /* One download is not worth the listing of a larger directory. */
 
 static int __attribute__((format(printf, 3, 4))) output_fail(struct output *o, int status, const char *format, ...) {
     va_list list;
@@ -126,6 +127,24 @@ static int set_permissions(struct output *o, const struct stat *replaced) {
     return 0;
 }
 
+static DIR *list_directory(const struct output *o) {
+    char directory[PATH_MAX + 1];
+    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
+    return opendir(directory);
+}
+
+static void remove_abandoned(const struct output *o) {
+    DIR *listing = list_directory(o);
+    if (!listing) {
+        return;
+    }
+    const struct dirent *entry;
+    for (unsigned count = 0; count < SWEPT_NAMES_MAX && (entry = readdir(listing)) != NULL; count++) {
+        (void)temp_file_remove_abandoned(o->directory, entry->d_name);
+    }
+    (void)closedir(listing);
+}
+
 static int open_temp(struct output *o, const struct stat *replaced, const struct node_guard *guard) {
     int rc = open_directory(o, guard);
     if (rc != 0) {
@@ -136,6 +155,9 @@ static int open_temp(struct output *o, const struct stat *replaced, const struct
     if (o->fd < 0) {
         rc = output_fail_errno(o);
         goto done;
+    }
+    if (o->temp.is_named) {
+        remove_abandoned(o);
     }
     rc = set_permissions(o, replaced);
 
@@ -250,9 +272,7 @@ int output_open(struct output *o, const char *path, const char *base, const stru
  * takes space, so errors are ignored. */
 static void remove_other_parts(const struct output *o, size_t tag_size) {
     size_t size = strlen(o->part), suffix = size - strlen(PART_SUFFIX);
-    char directory[PATH_MAX + 1];
-    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
-    DIR *listing = opendir(directory);
+    DIR *listing = list_directory(o);
     if (!listing) {
         return;
     }

@@ -6,16 +6,20 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "crypto/digest.h"
 #include "crypto/minmax.h"
 #include "node/system/file_tree.h"
+#include "node/system/process.h"
 #include "node/system/system.h"
 
 #define HOLE_BLOCK 4096
+#define PARTIAL_START ".shoal-partial-"
 
 static int open_component(int at, const char *path, size_t size, int flags) {
     char name[NAME_MAX + 1];
@@ -82,10 +86,41 @@ int safe_open_parent(int root, const char *path, const char **ret_base) {
 
 /* ---- temporary files --------------------------------------------------------------------------------------------- */
 
-void temp_name(char out[TEMP_NAME_SIZE]) {
+static uint64_t random_number(void) {
     uint64_t number;
     CHECK(getrandom(&number, sizeof(number), 0) == sizeof(number));
-    (void)snprintf(out, TEMP_NAME_SIZE, ".shoal-%016" PRIx64, number);
+    return number;
+}
+
+void temp_name(char out[TEMP_NAME_SIZE]) {
+    (void)snprintf(out, TEMP_NAME_SIZE, ".shoal-%016" PRIx64, random_number());
+}
+
+/* A lock cannot mark the owner instead, because it ends when the file is closed, before the rename. */
+static void partial_name(uint32_t pid, uint64_t number, char out[PARTIAL_NAME_SIZE]) {
+    char host[HOST_NAME_MAX + 1] = "";
+    struct digest digest;
+    uint32_t machine;
+    (void)gethostname(host, HOST_NAME_MAX);
+    digest_of(host, strlen(host), &digest);
+    memcpy(&machine, digest.bytes, sizeof(machine));
+    (void)snprintf(out, PARTIAL_NAME_SIZE, PARTIAL_START "%" PRIu32 "-%016" PRIx64 "-%08" PRIx32, pid, number, machine);
+}
+
+bool temp_file_remove_abandoned(int directory, const char *name) {
+    char local_name[PARTIAL_NAME_SIZE], *rest;
+    if (strncmp(name, PARTIAL_START, strlen(PARTIAL_START)) != 0) {
+        return false;
+    }
+    const uint32_t pid = (uint32_t)strtoul(name + strlen(PARTIAL_START), &rest, 10);
+    if (*rest != '-') {
+        return false;
+    }
+    partial_name(pid, strtoull(rest + 1, NULL, 16), local_name);
+    if (strcmp(name, local_name) != 0 || !sys_process_has_ended(pid)) {
+        return false;
+    }
+    return unlinkat(directory, name, 0) == 0;
 }
 
 int temp_file_open(struct temp_file *t, int directory, mode_t mode) {
@@ -94,7 +129,7 @@ int temp_file_open(struct temp_file *t, int directory, mode_t mode) {
     if (t->fd >= 0) {
         return 0;
     }
-    temp_name(t->name);
+    partial_name((uint32_t)getpid(), random_number(), t->name);
     t->fd = openat(directory, t->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     t->is_named = t->fd >= 0;
     return t->fd >= 0 ? 0 : errno;
@@ -104,7 +139,7 @@ int temp_file_open(struct temp_file *t, int directory, mode_t mode) {
 int temp_file_commit(struct temp_file *t, const char *name) {
     if (!t->is_named && !sys_link_unnamed(t->fd, t->directory, name)) {
         /* A link cannot replace a file, so that takes a temporary name and a rename. */
-        temp_name(t->name);
+        partial_name((uint32_t)getpid(), random_number(), t->name);
         if (!sys_link_unnamed(t->fd, t->directory, t->name)) {
             return errno;
         }

@@ -9,6 +9,7 @@
 #include <sys/types.h>
 
 #define TEMP_NAME_SIZE 32
+#define PARTIAL_NAME_SIZE 64
 
 /* Opens `path` below the directory `root`; "" is the directory itself. Returns a descriptor, or -1 and sets errno. */
 int safe_open(int root, const char *path, int flags);
@@ -16,12 +17,12 @@ int safe_open(int root, const char *path, int flags);
 int safe_open_parent(int root, const char *path, const char **ret_base);
 
 /* A new file in a directory. Where the system allows, it has no name until it is complete, so a crash leaves nothing.
- */
+ * Elsewhere its name identifies the machine and the process, so that a later download can remove it. */
 struct temp_file {
     int directory; /* not owned */
     int fd;
     bool is_named;
-    char name[TEMP_NAME_SIZE];
+    char name[PARTIAL_NAME_SIZE];
 };
 
 /* A random name of fixed length, independent of the final name. */
@@ -31,6 +32,8 @@ int temp_file_open(struct temp_file *t, int directory, mode_t mode);
 /* Closes the file and gives it its name, in place of any file that has that name. */
 int temp_file_commit(struct temp_file *t, const char *name);
 void temp_file_close(struct temp_file *t);
+/* Removes a name if it is the temporary file of a process that has ended on this machine. Returns whether it did. */
+bool temp_file_remove_abandoned(int directory, const char *name);
 
 /* Writes at the file offset. With `sparse` it seeks over blocks of zeros instead, so the caller has to set the final
  * size with ftruncate. Returns 0 or an errno. */

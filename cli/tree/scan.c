@@ -74,6 +74,9 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
     char path[PATH_MAX];
     struct stat st;
     (void)snprintf(path, sizeof(path), "%s%s%s", above->path, above->path[0] != '\0' ? "/" : "", name);
+    if (params->removes_abandoned && temp_file_remove_abandoned(at, name)) {
+        return;
+    }
     if (params->only_stored && !find_stored(params, path)) {
         return;
     }

@@ -16,9 +16,10 @@ struct scan_params {
     const struct tree_entries *stored; /* the listing of the other side */
     bool only_stored;                  /* paths that are not in it are passed over */
     struct metadata_policy policy;
-    bool drops_acls;       /* the modes are for copies without ACLs */
-    bool defers_xattrs;    /* those of regular files are read when the file is open, which is cheaper */
-    bool accepts_vanished; /* a directory that is removed during the scan is no error */
+    bool drops_acls;        /* the modes are for copies without ACLs */
+    bool defers_xattrs;     /* those of regular files are read when the file is open, which is cheaper */
+    bool accepts_vanished;  /* a directory that is removed during the scan is no error */
+    bool removes_abandoned; /* the temporary files of killed downloads */
     bool one_file_system;
     int interrupt_fd;
 };

@@ -11,6 +11,8 @@ bool sys_can_map(uint64_t bytes);
 int sys_try_shared_map(int fd);
 /* The largest map of one file that is cheap while it is unused. */
 uint64_t sys_map_bytes_max(void);
+/* False if the process exists, or if that is unknown. */
+bool sys_process_has_ended(uint32_t pid);
 /* The signal by which the system requests a clean stop, as libuv reports it. */
 int sys_stop_signal(void);
 /* Keeps the process's secrets out of core dumps, and on Linux also from debuggers. */

@@ -152,12 +152,17 @@ refused 1 'No such file' "a directory that is missing" "$SHOAL" put -d "$work/1"
 # The limit on the size of a file ends the command by a signal, in the middle of the large one.
 (ulimit -c 0 && ulimit -f 1000 && "$SHOAL" get -d "$work/1" -r tree/deep/er/ "$work/killed" || exit) 2>/dev/null
 [ "$(kill -l $?)" = XFSZ ] || fail "get -r is not ended by the limit"
-[ -z "$(ls -A "$work/killed")" ] || fail "get -r that is killed leaves $(ls -A "$work/killed")"
-ok "get -r that is killed leaves no part of a file"
+if [ "${FORMS:-linux}" = linux ]; then
+    [ -z "$(ls -A "$work/killed")" ] || fail "get -r that is killed leaves $(ls -A "$work/killed")"
+else # POSIX cannot create a file without a name.
+    [ -z "$(ls "$work/killed")" ] && [ -n "$(ls -A "$work/killed")" ] || fail "get -r that is killed leaves no hidden file"
+fi
 for directory in killed whole; do
     shoal 1 get -r --no-owners tree/deep/er/ "$work/$directory" >/dev/null || fail "get -r"
 done
 [ "$(stat -c '%a %y' "$work/killed")" = "$(stat -c '%a %y' "$work/whole")" ] || fail "its repetition leaves the top directory unfinished"
+diff -r "$work/killed" "$work/whole" || fail "its repetition leaves a temporary file"
+ok "get -r that is killed and repeated leaves no part of a file"
 
 # --- what is no file, or leads out ----------------------------------------------------------------------------------
 

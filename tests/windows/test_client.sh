@@ -58,6 +58,28 @@ win cat big/file | cmp - large || fail "the output to a pipe differs"
 cat large | win put - big/piped || fail "put from a pipe"
 expect 0 "get a large file" win get big/piped 'out\large'
 cmp large out/large || fail "the large file differs"
+
+mkdir killed
+has_partial_file() {
+    [ -n "$(find killed -name '.shoal-partial-*' -size +0)" ]
+}
+must_remove_partial_file() { # OPERAND... of the next get
+    XDG_CONFIG_HOME=Z:$work/config sh "$e2e/wine.sh" "$exe" get --bwlimit 1MiB big/file killed &
+    getting=$!
+    pids="$pids $getting"
+    wait_for 60 "a partial download" has_partial_file
+    expect 0 "get $* beside a running download" win get "$@" killed
+    has_partial_file || fail "the file of a running download is removed"
+    kill -9 "$getting"
+    wait "$getting"
+    foreign=$(echo killed/.shoal-partial-* | sed 's/-[^-]*$/-00000000/')
+    touch "$foreign"
+    expect 0 "get $* after a killed download" win get "$@" killed
+    rm "$foreign" || fail "the file of another machine is removed"
+    ! has_partial_file || fail "the file of a killed download stays"
+}
+must_remove_partial_file docs/a.bin
+must_remove_partial_file -r docs/
 rm large out/large
 shoal 1 rm big/file big/piped
 

@@ -37,6 +37,10 @@ uint64_t sys_map_bytes_max(void) {
     return UINT64_MAX;
 }
 
+bool sys_process_has_ended(uint32_t pid) {
+    return pid <= INT32_MAX && kill((pid_t)pid, 0) != 0 && errno == ESRCH;
+}
+
 int sys_stop_signal(void) {
     return SIGTERM;
 }

@@ -22,6 +22,17 @@ uint64_t sys_map_bytes_max(void) {
     return MAP_BYTES_MAX;
 }
 
+/* A process keeps its id until the last handle to it is closed. */
+bool sys_process_has_ended(uint32_t pid) {
+    HANDLE process = OpenProcess(SYNCHRONIZE, FALSE, pid);
+    if (!process) {
+        return GetLastError() == ERROR_INVALID_PARAMETER;
+    }
+    const bool has_ended = WaitForSingleObject(process, 0) == WAIT_OBJECT_0;
+    CloseHandle(process);
+    return has_ended;
+}
+
 /* The console is closing. */
 int sys_stop_signal(void) {
     return SIGHUP;
