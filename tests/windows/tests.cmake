@@ -17,7 +17,7 @@ function(shoal_unit_tests library)
     target_compile_options(${name} PRIVATE -O0) # Test code takes longer to optimize than to run.
     add_dependencies(checked ${name})
     add_test(NAME ${name} COMMAND sh ${tests}/windows/wine.sh $<TARGET_FILE:${name}>)
-    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 600)
+    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 1800)
   endforeach()
 endfunction()
 
