@@ -181,6 +181,22 @@ def test_a_stop_lets_an_upload_finish(swarm, s3, bucket):
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"first second"
 
 
+def test_a_gateway_that_gives_notice_ends_kept_connections_with_a_response(swarm):
+    gateway = swarm.start_gateway()
+    with gateway.connect() as kept:
+
+        def health():
+            kept.sendall(gateway.head("GET", "/_shoal/health", key=None))
+            response = read_response(kept)
+            return response.status, response.headers["connection"] == "close"
+
+        assert health() == (200, False)
+        gateway.process.terminate()
+        wait_for("the last response", lambda: health() == (503, True))
+        assert read_to_end(kept) == 0
+    assert gateway.process.wait() == 0
+
+
 def test_idle_and_unauthorized_connections_yield_to_a_new_client(swarm, s3, bucket):
     data = bytes(8 * MIB)
     s3.put_object(Bucket=bucket, Key="public", Body=data)

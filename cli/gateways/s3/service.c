@@ -68,6 +68,10 @@ static void begin_request(struct http_request *http, struct s3_service *service,
     last_node_request_began(&service->last_node);
     http->note = "- - - - -";
     s3_add_header(r, "x-amz-request-id", r->id);
+    /* A balancer of TCP connections cannot move a client that keeps its connection. */
+    if (gateway_is_leaving(&service->shared->stop)) {
+        s3_add_header(r, "Connection", "close");
+    }
 
     const struct s3_verdict parsed = s3_parse_head(r, http, &service->shared->options->hosts, &c->raw_path);
     const struct s3_verdict forwarded = s3_take_forwarded(r, &service->shared->options->proxies);
