@@ -95,6 +95,13 @@ spec:
             {{- if (.Values.etcd).enabled }}
             - {name: etcd, containerPort: 2379}
             {{- end }}
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - | {{- .Files.Get "scripts/pre_stop.sh" | trim | nindent 20 }}
           livenessProbe:
             httpGet: {path: /healthz, port: probes}
             timeoutSeconds: 5
