@@ -1,18 +1,23 @@
-"""A virtual machine without a network device, which runs shell commands through QEMU's guest agent."""
+"""A virtual machine in a private network, which runs shell commands through QEMU's guest agent."""
 
 import base64
+import ctypes
 import dataclasses
 import json
+import os
 import pathlib
 import socket
 import subprocess
 import sys
+import time
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "shared"))
 from waiting import Failure, wait_for
 
 LIMIT_S = 600  # for an emulated processor
+CLONE_NEWNET = 0x40000000
+HOST_ADDRESS, GUEST_ADDRESS = "10.74.0.1", "10.74.0.2"
 DATA_DISKS = ["ssd", "d1", "d2", "d3", "d4", "d5", "d6", "spare"]
 FASTER_EMULATION = "mitigations=off init_on_alloc=0 norandmaps cryptomgr.notests tsc=reliable"
 ENVIRONMENT = ["PATH=/usr/sbin:/usr/bin", "HOME=/root", "AWS_EC2_METADATA_DISABLED=true"]
@@ -21,6 +26,15 @@ ENVIRONMENT = ["PATH=/usr/sbin:/usr/bin", "HOME=/root", "AWS_EC2_METADATA_DISABL
 def run(*command: object) -> str:
     """Runs a program on the host."""
     return subprocess.run(list(map(str, command)), check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def enter_private_network() -> None:
+    """From now on, this process and its children reach only each other and the guest."""
+    assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0, "a network namespace needs root"
+    run("ip", "tuntap", "add", "tap0", "mode", "tap")
+    run("ip", "address", "add", f"{HOST_ADDRESS}/24", "dev", "tap0")
+    for device in ["lo", "tap0"]:
+        run("ip", "link", "set", device, "up")
 
 
 @dataclasses.dataclass
@@ -36,7 +50,7 @@ class Guest:
 
     def __init__(self, system: pathlib.Path, inputs: pathlib.Path, folder: pathlib.Path, use_kvm: bool) -> None:
         self.system, self.folder = system, folder
-        self.accelerators = "-accel kvm -accel tcg" if use_kvm else "-accel tcg"
+        self.accelerator = "kvm" if use_kvm and os.access("/dev/kvm", os.W_OK) else "tcg"
         self.transcript = (folder / "transcript").open("w", buffering=1)
         self.qemu: subprocess.Popen[bytes] | None = None
         run("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", system / "disk", folder / "root")
@@ -46,19 +60,23 @@ class Guest:
 
     # ---- power ----
 
-    def boot(self, missing_disk: str = "") -> None:
+    def boot(self, missing_disk: str = "", slow_clock: bool = False) -> None:
+        """A slow clock counts the emulated instructions, so that no timeout in the guest depends on the host's speed."""
         ours, theirs = socket.socketpair()
-        options = f"""{self.accelerators} -m 3G -nodefaults -nic none -display none -no-reboot -device virtio-rng
+        options = f"""-accel {self.accelerator} -m 3G -nodefaults -display none -no-reboot -device virtio-rng
+            -nic tap,ifname=tap0,script=no,downscript=no,model=virtio-net-pci
             -kernel {self.system}/kernel -initrd {self.system}/initrd -serial file:console
             -chardev socket,id=agent,fd={theirs.fileno()} -device virtio-serial
             -device virtserialport,chardev=agent,name=org.qemu.guest_agent.0
             -drive file=input,format=raw,if=virtio,readonly=on""".split()
+        if slow_clock and self.accelerator == "tcg":
+            options += ["-icount", "shift=1"]
         for name in ["root", *DATA_DISKS]:
             if name != missing_disk:
                 # The host never crashes here, so it may ignore flushes. A power cut still loses the guest's cache.
                 options += ["-drive", f"id={name},file={name},format=qcow2,if=none,cache=unsafe"]
                 options += ["-device", f"virtio-blk,drive={name},serial={name}"]
-        options += ["-append", f"root=LABEL=root rw console=ttyS0 quiet panic=-1 {FASTER_EMULATION}"]
+        options += ["-append", f"root=LABEL=root rw console=ttyS0 quiet panic=-1 net.ifnames=0 {FASTER_EMULATION}"]
         with ours, theirs:
             self.qemu = subprocess.Popen(
                 ["qemu-system-x86_64", *options], cwd=self.folder, pass_fds=[theirs.fileno()], stderr=self.transcript
@@ -76,6 +94,9 @@ class Guest:
     def shut_down(self) -> None:
         self.send("guest-shutdown")
         self.qemu.wait(LIMIT_S)
+
+    def set_clock(self) -> None:
+        self.sh(f"date --set @{time.time():.0f}")
 
     # ---- commands ----
 

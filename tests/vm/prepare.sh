@@ -1,10 +1,10 @@
 #!/bin/sh
-# prepare.sh DIR: writes a Debian 12 with systemd and Docker to the new directory DIR, as the files kernel, initrd and disk.
+# prepare.sh DIR: writes a Debian 12 with systemd, Docker and containerd to the new directory DIR, as the files kernel, initrd and disk.
 set -eu
 out=$1
 root=$out.root
 packages='linux-image-cloud-amd64 systemd-sysv dbus qemu-guest-agent sudo e2fsprogs xfsprogs docker.io apparmor
-    awscli curl openssl bind9-dnsutils etcd-client'
+    containernetworking-plugins crun iproute2 awscli curl openssl bind9-dnsutils etcd-client'
 # The guest cannot download the dependencies of Shoal's package.
 libraries='adduser libbsd0 libc-ares2 libcbor0.8 libexpat1 libisal2 libjansson4 libldns3 liblmdb0 libmicrohttpd12
     libnghttp2-14 libsodium23 libutf8proc2 libuv1 libzstd1'

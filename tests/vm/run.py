@@ -1,16 +1,18 @@
-"""Tests the Debian package under systemd, and the image under Docker, in a virtual machine. See README.md."""
+"""Tests the Debian package under systemd, the image under Docker and the chart under Kubernetes. See README.md."""
 
 import argparse
 import pathlib
 import shutil
 import time
 
+import chart
 import checks
+import cluster
 import compose
 import container
 import disks
 import package
-from guest import Guest, run
+from guest import Guest, enter_private_network, run
 
 PACKAGING = checks.TOP / "cli/packaging"
 TESTS = {
@@ -22,6 +24,7 @@ TESTS = {
     "one-node": compose.test_one_node,
     "three-nodes": compose.test_three_nodes,
     "compose-upgrade": compose.test_compose_upgrade,
+    "chart": chart.test_chart,
 }
 
 
@@ -38,26 +41,33 @@ def collect_inputs(new: pathlib.Path, old: pathlib.Path, inputs: pathlib.Path) -
     (inputs / "Dockerfile").write_text(f"FROM staged AS build\nFROM {last_stage}")
 
 
-def create_guest(new: pathlib.Path, old: pathlib.Path, work: pathlib.Path, use_kvm: bool) -> Guest:
+def create_guest(args: argparse.Namespace) -> Guest:
+    work = args.work.resolve()
     system, folder = work / "debian", work / "run"
     if not system.exists():
         work.mkdir(parents=True, exist_ok=True)
         run("sh", checks.TOP / "tests/vm/prepare.sh", system)
     shutil.rmtree(folder, ignore_errors=True)
-    collect_inputs(new, old, folder / "inputs")
-    return Guest(system, folder / "inputs", folder, use_kvm)
+    collect_inputs(args.new, args.old, folder / "inputs")
+    if "chart" in args.only:
+        shutil.copytree(args.old_chart, folder / "old-chart")
+        cluster.add_inputs(folder / "inputs")
+    enter_private_network()
+    return Guest(system, folder / "inputs", folder, use_kvm=not args.no_kvm)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("new", type=pathlib.Path, help="the package to test, under the name that the build gives it")
     parser.add_argument("old", type=pathlib.Path, help="the package of the last release")
+    parser.add_argument("old_chart", type=pathlib.Path, help="the chart of the last release")
     parser.add_argument("--only", nargs="+", choices=TESTS, default=list(TESTS), help="run only these tests")
     parser.add_argument("--work", type=pathlib.Path, default=checks.TOP / "build/vm", help="keep the disks here")
     parser.add_argument("--no-kvm", action="store_true", help="emulate the processor, also if /dev/kvm opens")
     args = parser.parse_args()
     started = time.monotonic()
-    guest = create_guest(args.new, args.old, args.work.resolve(), not args.no_kvm)
+    args.only.sort(key=lambda name: name == "chart")  # It does not clean up.
+    guest = create_guest(args)
     print(f"The transcript is in {guest.transcript.name}.")
     try:
         guest.boot()
