@@ -10,10 +10,11 @@
 #define SUBSTANTIAL_PARTS 8 /* Waits count as a limit once they fill this part of a period. */
 #define LIMIT_SHOWN_MS (2 * PACE_PERIOD_MS)
 
+/* Work that has started continues, so it takes about a quarter more than these parts. */
 static const struct {
-    uint64_t parts; /* The work gets one of them. */
+    uint64_t percent; /* of a period in which it may start, and of the period's bytes */
     enum pace_limit limit;
-} shares[] = {[PACE_RESTORE] = {2, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {8, PACE_LIMIT_REBALANCE_SHARE}};
+} shares[] = {[PACE_RESTORE] = {40, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, PACE_LIMIT_REBALANCE_SHARE}};
 
 void pace_note_clients(struct pace *p, uint64_t now_ms, enum pace_store store, uint64_t bytes) {
     p->used_until_ms[store] = now_ms + LINGER_MS;
@@ -51,15 +52,15 @@ static bool is_contended(const struct pace *p, const struct pace_request *reques
 }
 
 uint64_t pace_share_wait_ms(struct pace *p, const struct pace_request *request) {
-    const uint64_t parts = shares[request->purpose].parts;
+    const uint64_t percent = shares[request->purpose].percent;
     enter_period(p, request->agreed_ms / PACE_PERIOD_MS);
     if (p->has_priority || !is_contended(p, request)) {
         return 0;
     }
-    if (request->agreed_ms % PACE_PERIOD_MS < PACE_PERIOD_MS / parts) {
+    if (request->agreed_ms % PACE_PERIOD_MS < PACE_PERIOD_MS * percent / 100) {
         return 0;
     }
-    if (p->own_bytes < (p->own_bytes + p->client_bytes) / parts) {
+    if (p->own_bytes < (p->own_bytes + p->client_bytes) * percent / 100) {
         return 0;
     }
     note_wait(p, request->now_ms, POLL_MS, shares[request->purpose].limit);

@@ -422,7 +422,7 @@ static struct sim_fixture *lose_one(struct script *s, enum replacement replaceme
 static uint64_t busiest_share(struct script *s, enum replacement replacement) {
     struct sim_fixture *d = lose_one(s, replacement);
     uint64_t most = 0;
-    script_expect(s, await_copies(d, LONG_MS), "the copies do not return");
+    script_expect(s, await_copies(d, 3 * SOON_MS), "the copies do not return");
     for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
         if (host != EQUALS) {
             most = MAX(most, metrics_of(d, host).chunks_repaired);

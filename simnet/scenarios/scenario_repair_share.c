@@ -138,10 +138,23 @@ static uint64_t rate_beside(const struct filling *f, enum load load) {
     return count;
 }
 
-static void expect_limit(const struct filling *f, uint32_t host, enum pace_limit limit, const char *words) {
+static bool shows_limit(const struct filling *f, uint32_t host, enum pace_limit limit, const char *words) {
     const struct fact fact = fixture_fact(f->fixture, FACT_REPAIR_LIMIT, number_of(f, host));
-    script_expect(f->fixture->script, fact.value == limit && strstr(fact.text, words),
-                  "the status shows the limit '%s'", fact.text);
+    return fact.value == limit && strstr(fact.text, words);
+}
+
+static void expect_limit(const struct filling *f, enum pace_limit limit, const char *words) {
+    script_expect(f->fixture->script, shows_limit(f, NEWCOMER, limit, words), "the status lacks the limit '%s'", words);
+}
+
+/* All fetches may be waiting at one source. */
+static bool a_source_shows_limit(const struct filling *f) {
+    for (uint32_t host = 1; host <= FOUNDERS; host++) {
+        if (shows_limit(f, host, PACE_LIMIT_REBALANCE_SHARE, "--priority background")) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void scenario_rebuild_share(struct script *s) {
@@ -150,7 +163,7 @@ void scenario_rebuild_share(struct script *s) {
         set_priority(&f, host, CLIENT_PRIORITY_BACKGROUND); /* Only the new node yields. */
     }
     const uint64_t idle = rate_beside(&f, LOAD_NONE);
-    expect_limit(&f, NEWCOMER, PACE_LIMIT_NONE, "disks and links");
+    expect_limit(&f, PACE_LIMIT_NONE, "disks and links");
     script_expect(s, rate_beside(&f, LOAD_LIGHT) >= idle * 8 / 10, "a rebuild leaves idle time unused");
 
     for (enum load load = LOAD_WRITES; load <= LOAD_READS; load++) {
@@ -158,7 +171,7 @@ void scenario_rebuild_share(struct script *s) {
         script_expect(s, loaded >= idle * 4 / 10, "a rebuild gets too little beside clients");
         script_expect(s, loaded <= idle * 3 / 4, "a rebuild leaves too little to clients");
     }
-    expect_limit(&f, NEWCOMER, PACE_LIMIT_RESTORE_SHARE, "--priority background");
+    expect_limit(&f, PACE_LIMIT_RESTORE_SHARE, "--priority background");
     set_priority(&f, NEWCOMER, CLIENT_PRIORITY_BACKGROUND);
     script_expect(s, rate_beside(&f, LOAD_WRITES) >= idle * 8 / 10, "its priority does not speed up a rebuild");
     end_filling(&f);
@@ -166,7 +179,7 @@ void scenario_rebuild_share(struct script *s) {
 
 /* The clients write to an arc that the new node does not get, so only its sources see them. */
 void scenario_rebalance_share(struct script *s) {
-    struct filling f = begin_filling(s, FOUNDERS, 450);
+    struct filling f = begin_filling(s, FOUNDERS, 500);
     const uint64_t idle = rate_beside(&f, LOAD_NONE);
     while (!s->failed && groups_places(node_groups(node_of(&f, 1)), f.group, number_of(&f, NEWCOMER))) {
         f.group++;
@@ -175,13 +188,14 @@ void scenario_rebalance_share(struct script *s) {
     script_expect(s, loaded > 0, "rebalancing stops beside clients");
     script_expect(s, loaded <= idle * 4 / 10, "rebalancing takes as much as a rebuild");
     set_priority(&f, NEWCOMER, CLIENT_PRIORITY_BACKGROUND);
-    expect_limit(&f, 1, PACE_LIMIT_REBALANCE_SHARE, "--priority background");
+    script_expect(s, a_source_shows_limit(&f), "the status hides that the sources yield");
+    run_load(&f, LOAD_NONE, SETTLE_MS); /* The earlier fetches still wait at their sources. */
     script_expect(s, rate_beside(&f, LOAD_WRITES) >= idle * 8 / 10, "the sources ignore the priority of the new node");
 
     const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = CLIENT_BANDWIDTH_MIN};
     (void)fixture_exchange(f.fixture, NEWCOMER, &limit);
     fixture_run_for(f.fixture, PACE_PERIOD_MS);
-    expect_limit(&f, NEWCOMER, PACE_LIMIT_OPERATOR, "--background none");
+    expect_limit(&f, PACE_LIMIT_OPERATOR, "--background none");
     (void)fixture_exchange(f.fixture, NEWCOMER, &(const struct client_message){.kind = CLIENT_BANDWIDTH});
     script_expect(s, rate_beside(&f, LOAD_NONE) >= idle / 2, "the rate stays low without the limit");
     end_filling(&f);

@@ -42,9 +42,9 @@ TEST(without_clients_nothing_waits) {
 TEST(beside_clients_each_purpose_gets_its_share) {
     struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS};
     (void)state;
-    assert_int_equal(run_period(&l, PACE_REBALANCE), STEPS / 8);
+    assert_int_equal(run_period(&l, PACE_REBALANCE), STEPS / 10);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms), PACE_LIMIT_REBALANCE_SHARE);
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS / 2);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 2 / 5);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms), PACE_LIMIT_RESTORE_SHARE);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms + 3 * PACE_PERIOD_MS), PACE_LIMIT_NONE);
 }
@@ -54,13 +54,13 @@ TEST(clients_of_another_disk_cost_nothing) {
     (void)state;
     assert_int_equal(run_period(&l, PACE_RESTORE), STEPS);
     l.delays_logs = true;
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS / 2);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 2 / 5);
 }
 
-TEST(a_rebuild_may_match_the_bytes_of_a_stream) {
-    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .client_bytes = MIB * 3 / 4};
+TEST(a_rebuild_gets_its_share_of_the_bytes_beside_a_stream) {
+    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .client_bytes = MIB};
     (void)state;
-    assert_in_range(run_period(&l, PACE_RESTORE), STEPS * 3 / 4 - 1, STEPS * 3 / 4 + 1);
+    assert_in_range(run_period(&l, PACE_RESTORE), STEPS * 2 / 3 - 1, STEPS * 2 / 3 + 1);
 }
 
 TEST(rebalancing_yields_to_restoring) {
