@@ -4,10 +4,10 @@
  *
  * DIRECTORY/disk is the medium, for a loop device. DIRECTORY/counts has the counters, as JSON.
  *
- * The disk transfers 180 MB/s. A seek takes 4 ms within 64 MiB and 8 ms beyond, and a short gap ahead takes the time to
- * pass over it. Writes wait in a cache of 32 MiB, and a flush that has any takes at least 4 ms. Cached writes and
- * waiting reads are served in the order of their addresses. A read within the last 2 MiB that have passed the head is
- * free. */
+ * The disk transfers 180 MB/s, or $BENCH_DISK_MB_S if that is above 0. A seek takes 4 ms within 64 MiB and 8 ms beyond,
+ * and a short gap ahead takes the time to pass over it. Writes wait in a cache of 32 MiB, and a flush that has any
+ * takes at least 4 ms. Cached writes and waiting reads are served in the order of their addresses. A read within the
+ * last 2 MiB that have passed the head is free. */
 #define FUSE_USE_VERSION 31
 #include <err.h>
 #include <errno.h>
@@ -24,7 +24,7 @@
 
 #define MIB (1L << 20)
 #define DISK_BYTES (32768 * MIB)
-#define BYTES_PER_S 180e6
+#define USUAL_MB_S 180
 #define NEAR_BYTES (64 * MIB)
 #define NEAR_SEEK_S 0.004
 #define FAR_SEEK_S 0.008
@@ -41,6 +41,7 @@ struct disk_request {
 
 struct hard_disk {
     char *medium;
+    double bytes_per_s;
     struct disk_request *_Atomic reads[READS_MAX]; /* They queue without the mutex. A served one has the size 0. */
     pthread_mutex_t arm;                           /* guards the rest, and is held while the disk works */
     struct disk_request writes[WRITES_MAX];
@@ -58,13 +59,13 @@ struct hard_disk {
 static double visit(struct hard_disk *d, struct disk_request r) {
     const long gap = r.at - d->head;
     d->head = r.at + r.size;
-    if (gap >= 0 && (double)gap <= NEAR_SEEK_S * BYTES_PER_S) {
+    if (gap >= 0 && (double)gap <= NEAR_SEEK_S * d->bytes_per_s) {
         d->passed_bytes += gap + r.size;
-        return (double)(gap + r.size) / BYTES_PER_S;
+        return (double)(gap + r.size) / d->bytes_per_s;
     }
     d->seeks++;
     d->passed_bytes = r.size;
-    return (labs(gap) < NEAR_BYTES ? NEAR_SEEK_S : FAR_SEEK_S) + (double)r.size / BYTES_PER_S;
+    return (labs(gap) < NEAR_BYTES ? NEAR_SEEK_S : FAR_SEEK_S) + (double)r.size / d->bytes_per_s;
 }
 
 /* Waits for the end of work that could begin at `since_s`. */
@@ -225,6 +226,9 @@ int main(int argc, char **argv) {
     static const struct fuse_operations operations = {
         .getattr = on_getattr, .open = on_open, .read = on_read, .write = on_write, .fsync = on_fsync};
     static struct hard_disk d = {.arm = PTHREAD_MUTEX_INITIALIZER};
+    const char *given = getenv("BENCH_DISK_MB_S");
+    const long mb_s = given ? strtol(given, NULL, 10) : 0;
+    d.bytes_per_s = 1e6 * (double)(mb_s > 0 ? mb_s : USUAL_MB_S);
     d.medium = mmap(NULL, DISK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (d.medium == MAP_FAILED) {
         err(1, "cannot map the medium");

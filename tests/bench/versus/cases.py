@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 import disks
+import exposure
 import links
 import meter
 import mounts
@@ -265,6 +266,25 @@ def lag_case(trip_ms: int) -> Case:
     return Case(f"Watches, {trip_ms} ms between the nodes", lag, ("shoal", "etcd"), setup)
 
 
+def exposure_cases() -> dict[str, Case]:
+    """Each has a twin with a tenth of the data."""
+    cases = {}
+    for suffix, tenths in ("-small", 1), ("", 10):
+        mib = 60 * tenths
+        for name, place, loads in ("load", "", exposure.SHARED_DISK_LOADS), ("ssd", " and SSDs", exposure.SSD_LOADS):
+            key, has_ssd = f"rebuild-{name}{suffix}", bool(place)
+            setup = Setup(key, 4, 64, can_hang_disk=has_ssd, has_hard_disks=True, disk_mb_s=40, has_ssd=has_ssd)
+            run = functools.partial(exposure.beside, node_mib=mib, loads=loads)
+            cases[key] = Case(f"Four disks of 40 MB/s{place}, {mib} MiB each", run, COPIES, setup)
+        mib = 16 * tenths
+        for nodes in 4, 8, 16:
+            key = f"replace{nodes}{suffix}"
+            setup = Setup(key, nodes, 256, has_hard_disks=True, disk_mb_s=8, has_ssd=True)
+            run = functools.partial(exposure.replacement, node_mib=mib)
+            cases[key] = Case(f"{nodes} disks of 8 MB/s and SSDs, {mib} MiB each", run, COPIES, setup)
+    return cases
+
+
 COPIES = ("shoal", "old")
 SHOALS = (*COPIES, "coded", "old-coded", "zstd")
 STORES = (*SHOALS, "minio", "garage", "seaweedfs")
@@ -274,7 +294,7 @@ DISK = Setup("disk", nodes=1, has_hard_disks=True)
 DISKS = Setup("disks", has_hard_disks=True)
 REBUILD = Setup("rebuild", nodes=4, arcs=64, has_hard_disks=True, file_limit_mib=16)
 SMALL_REBUILD = dataclasses.replace(REBUILD, name="small rebuild")
-LOADED_REBUILD = dataclasses.replace(REBUILD, file_limit_mib=0)  # The names would not fit.
+EXPOSURE = exposure_cases()
 SITES = Setup("sites", links=(links.SITE,) * 3)
 REMOTE = Setup("remote", links=(links.REMOTE, *(links.GIGABIT,) * 3))
 ROOM = Setup("room", links=(links.GIGABIT,) * 3)
@@ -312,7 +332,7 @@ CASES = {
         "Four hard disks, a tenth of the data", functools.partial(rebuilds.rebuild, share=0.1), SHOALS, SMALL_REBUILD
     ),
     "rebuild": Case("Four hard disks, one replaced", rebuilds.rebuild, SHOALS, REBUILD),
-    "rebuild-load": Case("A rebuild beside 16 writers", rebuilds.loaded_rebuild, COPIES, LOADED_REBUILD),
+    **EXPOSURE,
     "sites": Case("A put of 4 KiB among three sites", links.small_puts, WITH_MINIO, SITES),
     "remote": Case("Puts from 30 ms away", links.remote, (*COPIES, "rsync"), REMOTE),
     "room": Case("A tree, three nodes in one room", links.tree, COPIES, ROOM),
@@ -320,5 +340,8 @@ CASES = {
     "uplink3": Case("Three nodes at 100 Mbit/s", links.uplink, WITH_MINIO, UPLINK_3),
     "uplink6": Case("Six nodes at 100 Mbit/s", links.uplink, WITH_MINIO, UPLINK_6),
 }
-REBUILDS = "rebuild-small", "rebuild", "rebuild-load"
-GROUPS = {"hardware": ("disk", "disks", *REBUILDS, "sites", "remote", "room", "offsite", "uplink3", "uplink6")}
+REBUILDS = "rebuild-small", "rebuild"
+GROUPS = {
+    "hardware": ("disk", "disks", *REBUILDS, "sites", "remote", "room", "offsite", "uplink3", "uplink6"),
+    "exposure": tuple(EXPOSURE),
+}

@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -48,12 +49,13 @@ def connect_hosts(stack: contextlib.ExitStack, build: Path, links: tuple[Link, .
 class HardDisk:
     """Mounts an empty ext4 at `top`, and the model itself at `model`."""
 
-    def __init__(self, stack: contextlib.ExitStack, build: Path, model: Path, top: Path) -> None:
+    def __init__(self, stack: contextlib.ExitStack, build: Path, model: Path, top: Path, mb_s: int) -> None:
         self.model = model
         model.mkdir()
-        top.mkdir()
+        top.mkdir(mode=0o700, parents=True)
         command = [str(build / "bench_hard_disk"), "-f", "-o", "max_threads=32,max_idle_threads=32", str(model)]
-        process = stack.enter_context(subprocess.Popen(command, process_group=0))  # It must outlast a Ctrl-C.
+        env = os.environ | {"BENCH_DISK_MB_S": str(mb_s)}
+        process = stack.enter_context(subprocess.Popen(command, env=env, process_group=0))  # It must outlast a Ctrl-C.
         stack.callback(process.terminate)
         wait_for("the disk model is mounted", model.is_mount)
 

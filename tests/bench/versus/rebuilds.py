@@ -1,4 +1,4 @@
-"""Rebuilds and scrubs on modelled hard disks. The last node is replaced several times, and the others supply it."""
+"""Rebuilds and scrubs on modelled hard disks. The last node loses its chunks twice, and the others supply it."""
 
 import dataclasses
 import json
@@ -19,7 +19,6 @@ DATA_MIB = 1536
 LIMIT_S = 900
 SAMPLE_S = 0.2
 STATUS_S = 1
-LOADED_S = 8
 
 
 @dataclasses.dataclass
@@ -43,10 +42,6 @@ def metric(system: Shoal, node: int, name: str) -> float:
     return float(re.findall(rf"^shoal_{name} (\S+)$", text, re.MULTILINE)[0])
 
 
-def repaired_bytes(system: Shoal, nodes: range) -> float:
-    return sum(metric(system, node, "chunks_repaired_bytes_total") for node in nodes)
-
-
 def fill(system: Shoal, plan: Plan, share: float) -> None:
     file = disks.new_file(system, "rebuilt", plan.scaled(round(DATA_MIB * share), least=128) * MIB)
     system.put_file(file)
@@ -54,35 +49,15 @@ def fill(system: Shoal, plan: Plan, share: float) -> None:
     disks.settled_counts(system)
 
 
-def up_members(status: Any) -> list[Any]:
-    return [member for member in status["members"] if member["state"] == "up"]
-
-
-def limit_survivors(system: Shoal, rate: str) -> None:
-    for node in range(1, system.setup.nodes):
-        system.swarm.shoal("bandwidth", "--background", rate, node=node)
-
-
 def replace_last(system: Shoal) -> None:
-    """The others do not rebuild until the new node has joined: in those seconds they would copy much of a small store.
-    The new node has no limit on the size of its files."""
+    """The node keeps its identity, so the others take over nothing. It has no limit on the size of its new files."""
     node, swarm = system.setup.nodes, system.swarm
-    ticket = system.command("invite").strip()
-    number = max(member["node"] for member in swarm.status()["members"])
     swarm.kill(node)
-    for path in swarm.data(node).iterdir():
-        if path.is_dir():
-            shutil.rmtree(path)
-        else:
-            path.unlink()
-    limit_survivors(system, "64KiB")
-    for survivor in range(1, node):
-        meter.evict(system.running_pids, swarm.data(survivor) / "chunks")
+    shutil.rmtree(swarm.data(node) / "chunks")
+    for source in range(1, node):
+        meter.evict(system.running_pids, swarm.data(source) / "chunks")
     swarm.file_limit_mib = 0
-    wait_for("the node is removed", lambda: swarm.run("remove", str(number)).returncode == 0)
-    swarm.start(node, "--join", ticket)
-    wait_for("the new node is up", lambda: len(up_members(system.swarm.status())) == node)
-    limit_survivors(system, "none")
+    swarm.start(node, "--rebuild")
 
 
 def await_rebuild(system: Shoal) -> tuple[list[Sample], dict[float, float]]:
@@ -97,9 +72,7 @@ def await_rebuild(system: Shoal) -> tuple[list[Sample], dict[float, float]]:
         left_ms = (status.get("repair") or {}).get("eta_ms")
         if left_ms:
             forecasts[time.monotonic()] = time.monotonic() + left_ms / 1000
-        replicas = [member["replicas"] for member in up_members(status)]
-        is_even = len(replicas) == system.setup.nodes and min(replicas) > max(replicas) / 2
-        return is_even and not status.get("repair") and status["arcs"]["healthy"] == status["arcs"]["total"]
+        return not status.get("repair") and status["arcs"]["healthy"] == status["arcs"]["total"]
 
     wait_for("the rebuild ends", is_rebuilt, LIMIT_S, poll_s=0)
     return samples, forecasts
@@ -116,8 +89,7 @@ def middle_rate(samples: list[Sample]) -> float:
 
 
 def quiet_rebuild(system: Shoal) -> Rows:
-    survivors, everyone = range(1, system.setup.nodes), range(1, system.setup.nodes + 1)
-    lost_bytes, before = take_sample(system).stored_bytes, repaired_bytes(system, survivors)
+    lost_bytes = take_sample(system).stored_bytes
     replace_last(system)
     samples, forecasts = await_rebuild(system)
     first, last = reaching(samples, 0.1), reaching(samples, 0.9)
@@ -135,7 +107,10 @@ def quiet_rebuild(system: Shoal) -> Rows:
     yield "Rebuild, CPU s/GB", (last.cpu_s - first.cpu_s) * 1e9 / size
     thread_s = max(spent - first.threads_s.get(thread, 0) for thread, spent in last.threads_s.items())
     yield "Rebuild, CPU s/GB of the new node's busiest thread", thread_s * 1e9 / size
-    yield "Bytes fetched for each lost one", (repaired_bytes(system, everyone) - before) / lost_bytes
+    yield (
+        "Bytes fetched for each lost one",
+        metric(system, system.setup.nodes, "chunks_repaired_bytes_total") / lost_bytes,
+    )
 
     end_s, half_s = reaching(samples, 0.99).at_s, reaching(samples, 0.5).at_s
     if forecasts and end_s - half_s > 2 * STATUS_S:
@@ -166,21 +141,6 @@ def lightly_used_rebuild(system: Shoal) -> Rows:
         writer.send_signal(signal.SIGINT)
     yield "Rebuild beside 5 puts a second, MB/s", middle_rate(samples)
     yield "Those puts, p50 in ms", result_of(writer)["latency_ms"]["p50"]
-
-
-def loaded_rebuild(system: Shoal, plan: Plan) -> Rows:
-    flags = "--clients=16", f"--seconds={LOADED_S}"
-    fill(system, plan, share=0.5)
-    quiet = result_of(start_writing(system, *flags))
-    replace_last(system)
-    early = result_of(start_writing(system, *flags))
-    first = take_sample(system)
-    loaded = result_of(start_writing(system, *flags))
-    last = take_sample(system)
-    yield "Rebuild, MB/s", (last.stored_bytes - first.stored_bytes) / 1e6 / (last.at_s - first.at_s)
-    for row, result in ("Before it", quiet), ("As it begins", early), ("During it", loaded):
-        yield f"{row}, writes/s", result["ops_per_second"]
-        yield f"{row}, p99 in ms", result["latency_ms"]["p99"]
 
 
 def scrub(system: Shoal, node: int, row: str) -> Rows:

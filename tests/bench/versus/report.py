@@ -36,6 +36,18 @@ def age_targets(case: str) -> list[Target]:
     ]
 
 
+def share_targets(case: str, load: str, unit: str) -> list[Target]:
+    return [
+        Target(case, f"{load}: rebuild, MB/s", "shoal", ">=", 0.4, base_row="Idle: rebuild, MB/s"),
+        Target(case, f"{load}: {unit} during it", "shoal", ">=", 0.4, base_row=f"{load}: {unit} before it"),
+    ]
+
+
+def replacement_target(case: str) -> Target:
+    base_row = "Copies back without a replacement, s"
+    return Target(case, "Copies back with a prompt replacement, s", "shoal", "<=", 1.25, base_row=base_row)
+
+
 def limit(case: str, row: str, system: str, peer: str, ratio: float) -> Target:
     """More is better in a row that ends with "/s"."""
     if row.endswith("/s"):
@@ -85,7 +97,10 @@ TARGETS = {
         Target("rebuild", "Scrub of one large file, MB/s", "shoal", ">=", 0.7 * DISK_MB_S),
         Target("rebuild", "Scrub of the small files, MB/s", "shoal", ">=", 0.7 * DISK_MB_S),
         Target("rebuild", "Bytes fetched for each lost one", "shoal", "<=", 1.1),
-        Target("rebuild-load", "During it, p99 in ms", "shoal", "<=", 2, base_row="Before it, p99 in ms"),
+        *share_targets("rebuild-load", "16 writers", "puts/s"),
+        *share_targets("rebuild-load", "One upload", "MB/s"),
+        *share_targets("rebuild-ssd", "Slow journals", "puts/s"),
+        *(replacement_target(f"replace{nodes}") for nodes in (4, 8, 16)),
     ],
     "Links": [
         Target("sites", "Whole round trips, most", "shoal", "<=", 2),

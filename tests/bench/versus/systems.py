@@ -36,6 +36,8 @@ class Setup:
     tls: bool = False
     can_hang_disk: bool = False
     has_hard_disks: bool = False  # one for each node
+    disk_mb_s: int = 0  # 0: the model's default
+    has_ssd: bool = False  # Only the chunks are on the hard disk.
     file_limit_mib: int = 0  # of a node, so that it has many files of chunks; 0: none
     links: tuple[Link, ...] = ()  # of the hosts; the clients run on the first, and the nodes on the last ones
 
@@ -81,7 +83,9 @@ class System:
             self.hosts = dict(enumerate(hosts[-self.setup.nodes :], 1))
         if self.setup.has_hard_disks:
             for n in self.hosts:
-                self.disks.append(HardDisk(self.hardware, self.build, self.folder / f"disk-{n}", self.data / str(n)))
+                top = self.data / str(n) / "chunks" if self.setup.has_ssd else self.data / str(n)
+                model = self.folder / f"disk-{n}"
+                self.disks.append(HardDisk(self.hardware, self.build, model, top, self.setup.disk_mb_s))
 
     def use_key(self, access_key: str, secret_key: str) -> None:
         self.access_key, self.secret_key = access_key, secret_key
