@@ -254,6 +254,17 @@ expect 0 "the disk joins again with a ticket" shoal setup "$@" --join "$(shoal i
 wait_for 60 "and gets data" is_ok_with 4
 shoal get file - | cmp -s - "$work/file" || fail "the file is lost"
 
+# --- a failed disk beside an SSD, whose node is removed first ---------------------------------------------------------
+
+swap_disk d2
+wait_for 60 "the node of the failed disk is removed" shoal remove a-d2 2>/dev/null
+mv /mnt/ssd/shoal-d2 /mnt/ssd/shoal-d2.old
+wait_for 60 "the survivors restore its copies" is_ok_with 3
+expect 0 "its successor needs no ticket" shoal setup --disk /mnt/d2 --ssd /mnt/ssd --replace
+wait_for 60 "and gets data" is_ok_with 4
+shows 'any(.members[]; .name == "a-d2" and .state == "up")' || fail "the successor lacks the old name"
+rm -r /mnt/ssd/shoal-d2.old
+
 # --- a stray swarm ----------------------------------------------------------------------------------------------------
 
 retire() { # DIRECTORY
