@@ -138,6 +138,10 @@ class TestShoal(Fixtures):
             stack.callback(write, b"whole")
             raise KeyError
         assert fs.cat(fs_path) == b"whole"
+        with pytest.raises(SystemExit), fsspec.open(url, "wb") as file:
+            file.write(b"before a successful exit")
+            raise SystemExit(0)
+        assert fs.cat(fs_path) == b"before a successful exit"
 
     def test_a_program_may_close_a_parquet_file_after_an_error(self, fs, fs_path):
         table = pyarrow.table({"a": [1]})

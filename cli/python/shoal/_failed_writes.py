@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator
 from types import FrameType
 
-from ._upload import leaves_block
+from ._upload import is_successful_exit, leaves_block
 
 _WRITERS = {"pandas", "pyarrow"}
 _PACKAGES = {*_WRITERS, "fsspec", "shoal"}
@@ -34,7 +34,7 @@ def is_called_by(method: str) -> bool:
 
 def is_cleanup(error: BaseException | None) -> bool:
     """Whether only libraries lie between this call and the handler of the error, which is theirs or a `with` block."""
-    if error is None or error.__traceback__ is None:
+    if error is None or error.__traceback__ is None or is_successful_exit(error):
         return False
     handler = error.__traceback__.tb_frame
     first = next((frame for frame in _stack() if frame is handler or _package(frame) not in _PACKAGES), None)

@@ -77,6 +77,10 @@ def _current_exceptions() -> list[BaseException]:
     return errors
 
 
+def is_successful_exit(error: BaseException | None) -> bool:
+    return isinstance(error, SystemExit) and error.code in (None, 0)
+
+
 def leaves_block(error: BaseException) -> bool:
     """Whether a `with` statement is calling __exit__ for this exception. The io classes do not pass that to close()."""
     frame = error.__traceback__.tb_frame if error.__traceback__ else None
@@ -192,8 +196,7 @@ class Writer(io.BufferedIOBase):
 
     def _new_exception(self) -> BaseException | None:
         error = sys.exception()
-        is_success = isinstance(error, SystemExit) and error.code in (None, 0)
-        return None if is_success or error in self._earlier_exceptions else error
+        return None if is_successful_exit(error) or error in self._earlier_exceptions else error
 
     def _is_interrupted_by(self, error: BaseException) -> bool:
         return leaves_block(error)
