@@ -13,6 +13,7 @@ struct name_purge {
     struct shoal *shoal;
     const char *name;
     bool bypasses_governance;
+    bool takes_markers; /* instead of the versions; only requests for objects see them */
 };
 
 typedef int version_step(const struct name_purge *purge, const struct shoal_version *version);
@@ -38,9 +39,10 @@ static int check_unlocked(const struct name_purge *purge, const struct shoal_ver
 }
 
 static int remove_version(const struct name_purge *purge, const struct shoal_version *version) {
-    struct shoal_op *op = shoal_remove(purge->shoal, purge->name,
-                                       SHOAL_OPTIONS(shoal_change_options, .version = *version, .purge = true,
-                                                     .bypass_governance = purge->bypasses_governance));
+    struct shoal_op *op =
+        shoal_remove(purge->shoal, purge->name,
+                     SHOAL_OPTIONS(shoal_change_options, .version = *version, .purge = true,
+                                   .as_object = purge->takes_markers, .bypass_governance = purge->bypasses_governance));
     return cli_end_lookup(op, shoal_wait(op));
 }
 
@@ -51,12 +53,13 @@ static int each_older_version(const struct name_purge *purge, version_step *step
     bool has_newer = false;
     int status = 0, rc = CLI_DONE;
     struct shoal_op *op =
-        shoal_list(purge->shoal, purge->name, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
+        shoal_list(purge->shoal, purge->name,
+                   SHOAL_OPTIONS(shoal_list_options, .old_versions = true, .as_object = purge->takes_markers));
     while (rc == CLI_DONE && (status = shoal_file_next(op, &file)) == 0) {
         if (strcmp(file->key, key) != 0) {
             continue;
         }
-        if (has_newer && file->is_old) {
+        if (has_newer && (purge->takes_markers ? file->is_marker : file->is_old)) {
             rc = step(purge, &file->version);
         }
         has_newer = true;
@@ -66,7 +69,7 @@ static int each_older_version(const struct name_purge *purge, version_step *step
 }
 
 struct shoal_op *purge_name(struct shoal *s, const char *name, const struct shoal_change_options *options) {
-    const struct name_purge purge = {.shoal = s, .name = name, .bypasses_governance = options->bypass_governance};
+    struct name_purge purge = {.shoal = s, .name = name, .bypasses_governance = options->bypass_governance};
     struct shoal_op *op = shoal_remove(s, name, options);
     if (shoal_wait(op) != SHOAL_ERR_TOO_LARGE || options->fence_lock) { /* No fence covers a single version. */
         return op;
@@ -74,6 +77,10 @@ struct shoal_op *purge_name(struct shoal *s, const char *name, const struct shoa
     if (each_older_version(&purge, check_unlocked) != CLI_DONE) {
         return op;
     }
+    if (each_older_version(&purge, remove_version) != CLI_DONE) {
+        return op;
+    }
+    purge.takes_markers = true;
     if (each_older_version(&purge, remove_version) != CLI_DONE) {
         return op;
     }

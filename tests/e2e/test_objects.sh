@@ -115,19 +115,24 @@ done
 expect 0 "rm --now of a name with many versions" shoal 3 rm --now many/d/k
 [ "$(versions 3 many/d/k length)" = 0 ] || fail "rm --now has left versions"
 
-# --- more versions under object lock than one command examines ---
+# --- more versions and markers under object lock than one command examines ---
 
 echo text >"$work/text"
-put_versions() { # COUNT
-    seq "$1" | xargs -P 4 -I {} "$SHOAL" put -d "$work/3" "$work/text" ledger/k >/dev/null || fail "cannot store"
+put_version() {
+    shoal 3 put "$work/text" ledger/k >/dev/null || fail "cannot store"
 }
 must shoal 3 bucket create ledger object-lock=governance:1d
-put_versions 1
+put_version
 must shoal 3 bucket set ledger object-lock=on
-put_versions 260
+for _ in $(seq 260); do
+    shoal 3 rm ledger/k >/dev/null || fail "cannot add a delete marker"
+    put_version
+done
 must put_text 3 ledger/k2 neighbour
+stored=$(versions 3 ledger/ length)
+[ "$stored" -ge 262 ] || fail "only $stored versions are stored"
 expect 1 "rm --now finds the lock of the oldest version" shoal 3 rm --now ledger/k
 grep 'is under object lock, so no version was removed' "$work/stderr" || fail "it reports: $(cat "$work/stderr")"
-[ "$(versions 3 ledger/ length)" = 262 ] || fail "a refused rm --now has removed versions"
+[ "$(versions 3 ledger/ length)" = "$stored" ] || fail "a refused rm --now has removed versions"
 expect 0 "and removes them all with a bypass" shoal 3 rm --now --bypass-governance ledger/k
 [ "$(versions 3 ledger/ '[.[].name] | join(" ")')" = ledger/k2 ] || fail "it leaves: $(versions 3 ledger/ length)"
