@@ -46,11 +46,11 @@ int access_review_read(struct shoal *shoal, uint64_t timeout_ms, struct access_r
     return status < 0 && status != SHOAL_ERR_NOT_FOUND ? status : 0;
 }
 
-int access_review_find_rollback(struct shoal *shoal, struct access_review *review) {
+int access_review_find_rollback(struct shoal *shoal, uint64_t timeout_ms, struct access_review *review) {
     uint64_t stamp = 0;
-    TRY(losses_rollback_stamp(shoal, &stamp));
+    TRY(losses_rollback_stamp(shoal, timeout_ms, &stamp));
     review->new_rollback = stamp != review->reviewed_rollback ? stamp : 0;
-    return CLI_DONE;
+    return 0;
 }
 
 const struct shoal_reason *access_review_reason(const struct access_review *review) {
@@ -106,7 +106,7 @@ int access_review_accept(struct shoal *shoal) {
     }
     TRY(store_unless_zero(shoal, S3_REVIEW_ERA_ROW, review.new_era));
     /* An arc without a quorum must not keep the gateways closed. The reminder then stays. */
-    (void)access_review_find_rollback(shoal, &review);
+    (void)access_review_find_rollback(shoal, 0, &review);
     return store_unless_zero(shoal, ROLLBACK_ROW, review.new_rollback);
 }
 

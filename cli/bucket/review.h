@@ -16,9 +16,8 @@ struct access_review {
 int access_review_read(struct shoal *shoal, uint64_t timeout_ms, struct access_review *out);
 /* The same, but it prints any error, and returns an exit code. */
 int access_review_load(struct shoal *shoal, struct access_review *out);
-/* Completes a review from the record of loss, which takes a request to each arc. Prints any error, and returns an exit
- * code. */
-int access_review_find_rollback(struct shoal *shoal, struct access_review *review);
+/* Completes a review from the record of loss, which takes a request to each arc. It behaves like access_review_read. */
+int access_review_find_rollback(struct shoal *shoal, uint64_t timeout_ms, struct access_review *review);
 /* Returns the reason for `shoal status`, or NULL if no review is due. */
 const struct shoal_reason *access_review_reason(const struct access_review *review);
 /* Records that the operator accepts the present keys and rules. Prints any error, and returns an exit code. */

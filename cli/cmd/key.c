@@ -449,7 +449,7 @@ static int review_access(const struct key_command *c) {
     TRY(print_keys(c, true));
     TRY(print_buckets_access(c));
     TRY(access_review_load(c->shoal, &review));
-    (void)access_review_find_rollback(c->shoal, &review);
+    (void)access_review_find_rollback(c->shoal, 0, &review);
     const struct shoal_reason *reason = access_review_reason(&review);
     if (reason) {
         printf(

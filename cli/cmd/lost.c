@@ -78,7 +78,7 @@ static int list_lost(struct cli_args *args, struct shoal *shoal) {
 /* The reminder in `shoal status` ends with the record. */
 static void remind_of_review(struct shoal *shoal) {
     struct access_review review;
-    if (access_review_read(shoal, 0, &review) != 0 || access_review_find_rollback(shoal, &review) != CLI_DONE) {
+    if (access_review_read(shoal, 0, &review) != 0 || access_review_find_rollback(shoal, 0, &review) != 0) {
         return;
     }
     if (review.new_rollback != 0) {

@@ -65,7 +65,7 @@ static void add_access_review(struct status_run *s, struct status_page *page) {
         return;
     }
     if (has_pending_loss(swarm)) {
-        (void)access_review_find_rollback(s->shoal, &review);
+        (void)access_review_find_rollback(s->shoal, REVIEW_LOOKUP_MS, &review);
     }
     const struct shoal_reason *added = access_review_reason(&review);
     if (!added) {

@@ -15,23 +15,43 @@ static int end_request(struct shoal_op *op, int status) {
     return exit_code;
 }
 
-int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_visitor *visit, void *ctx) {
+static int end_silently(struct shoal_op *op, int status) {
+    shoal_op_free(op);
+    return status == SHOAL_DONE ? 0 : status;
+}
+
+struct loss_query {
+    const char *bucket;
+    int last_kind;
+    uint64_t timeout_ms; /* of each page; 0: the default */
+    int (*end)(struct shoal_op *op, int status);
+};
+
+static int each_loss(struct shoal *shoal, const struct loss_query *query, loss_visitor *visit, void *ctx) {
     struct shoal_loss_page last = {.more = true};
     while (last.more) {
         const struct shoal_loss_page *page;
         const struct shoal_loss *loss;
-        struct shoal_op *op = shoal_losses(shoal, bucket, last_kind, &last.cursor);
+        struct shoal_op *op = shoal_losses(shoal, query->bucket, query->last_kind, &last.cursor);
+        if (query->timeout_ms > 0) {
+            op = shoal_op_set_timeout(op, query->timeout_ms);
+        }
         int status = shoal_losses_result(op, &page);
         if (status != 0) {
-            return end_request(op, status);
+            return query->end(op, status);
         }
         last = *page;
         while ((status = shoal_loss_next(op, &loss)) == 0) {
             visit(ctx, loss);
         }
-        TRY(end_request(op, status));
+        TRY(query->end(op, status));
     }
-    return CLI_DONE;
+    return 0;
+}
+
+int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_visitor *visit, void *ctx) {
+    const struct loss_query query = {.bucket = bucket, .last_kind = last_kind, .end = end_request};
+    return each_loss(shoal, &query, visit, ctx);
 }
 
 static void add_to_stamp(void *ctx, const struct shoal_loss *event) {
@@ -57,9 +77,10 @@ static void add_if_rollback(void *stamp, const struct shoal_loss *event) {
     }
 }
 
-int losses_rollback_stamp(struct shoal *shoal, uint64_t *ret_stamp) {
+int losses_rollback_stamp(struct shoal *shoal, uint64_t timeout_ms, uint64_t *ret_stamp) {
+    const struct loss_query query = {.last_kind = SHOAL_LOSS_PENDING, .timeout_ms = timeout_ms, .end = end_silently};
     *ret_stamp = 0;
-    return losses_each(shoal, NULL, SHOAL_LOSS_PENDING, add_if_rollback, ret_stamp);
+    return each_loss(shoal, &query, add_if_rollback, ret_stamp);
 }
 
 /* A swarm that has issued a token, and now has no bookmarks, is back in a state from before its upgrade. */

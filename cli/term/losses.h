@@ -10,8 +10,8 @@ int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_vis
 /* The stamp identifies the pending events, and is 0 if there are none. A copy that was made under the present stamp has
  * nothing that these events have lost. */
 int losses_stamp(struct shoal *shoal, const char *bucket, uint64_t *ret_stamp);
-/* The same for the rollbacks of the whole swarm alone. */
-int losses_rollback_stamp(struct shoal *shoal, uint64_t *ret_stamp);
+/* The same for the rollbacks of the whole swarm alone. It prints nothing, and returns the library's status. */
+int losses_rollback_stamp(struct shoal *shoal, uint64_t timeout_ms, uint64_t *ret_stamp);
 /* Updates the token; see shoal_bookmark. */
 int losses_bookmark(struct shoal *shoal, const char *bucket, int action, struct shoal_bookmark_token *token,
                     bool *ret_rolled_back);
