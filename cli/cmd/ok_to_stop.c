@@ -113,6 +113,6 @@ const struct cli_command command_ok_to_stop = {
         "the reason and exits with status 1. The result holds for this moment and for one node, host or\n"
         "zone: check again before you stop the next one.\n\n"
         "Erasure-coded files also need enough shards, so a replica that is still being repaired does not\n"
-        "count.\n",
+        "count. A client needs admin access for this command.\n",
     .run = ok_to_stop_run,
 };

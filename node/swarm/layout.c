@@ -216,9 +216,15 @@ void layout_describe_join(const struct roster *r, const struct facts *facts, cha
     own->is_omitted = true;
     const struct layout_outlook without = survey_assess(s, layout);
 
-    phrase_add(text, "this node adds ");
-    phrase_size(text, own->disk.space_bytes);
-    phrase_add(text, " of space, and stores %" PRIu32 " of %" PRIu32 " arcs", own->placed, s->arcs);
+    if (with.witness == r->swarm.self) {
+        phrase_add(text, "this node adds a vote as the witness, and has ");
+        phrase_size(text, own->disk.space_bytes);
+        phrase_add(text, " for new files while another voter is away");
+    } else {
+        phrase_add(text, "this node adds ");
+        phrase_size(text, own->disk.space_bytes);
+        phrase_add(text, " of space, and stores %" PRIu32 " of %" PRIu32 " arcs", own->placed, s->arcs);
+    }
     if (members_find(r->members, r->swarm.self)->fit.is_limited) {
         phrase_add(text, "; the other arcs keep the copies that they had");
     } else if (without.copies > 0) {
