@@ -2,6 +2,7 @@
 #include "dht/layer_internal.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -82,30 +83,67 @@ static bool is_strong(const struct kept_strengths *kept, const uint32_t *list, u
            domains_strength(kept->members, DOMAIN_ZONE, list, length) >= kept->zone;
 }
 
-static bool is_listed(const uint32_t *list, unsigned length, uint32_t node) {
-    for (unsigned k = 0; k < length; k++) {
-        if (list[k] == node) {
-            return true;
-        }
-    }
-    return false;
+struct reseating {
+    struct kept_strengths kept;
+    const struct seats *seats;
+    const struct shares *shares;
+    const uint64_t *seeds;
+};
+
+static bool has_strong_picks(const struct reseating *r, const uint32_t *picks) {
+    uint32_t list[PLACEMENT_REPLICAS_MAX];
+    write_list(r->seats, r->shares, picks, list);
+    return is_strong(&r->kept, list, seats_voters(r->seats));
 }
 
-/* Part-time nodes bid as if they shared no host or zone with a steady one, so the last seat can weaken a list (I22).
- * It then goes to one of the bidders that make the list strong, drawn by their weights. */
-static void reseat_last(const struct kept_strengths *kept, const struct shares *shares, const uint64_t *seeds,
-                        size_t arc, uint32_t *list, unsigned length) {
-    uint32_t chosen = list[length - 1];
-    uint64_t nearest = UINT64_MAX;
-    for (uint32_t i = 0; i < shares->node_count; i++) {
-        const uint64_t distance = mix64(seeds[i] + arc) / shares->nodes[i].weight;
-        list[length - 1] = shares->nodes[i].row->node;
-        if (distance < nearest && !is_listed(list, length - 1, list[length - 1]) && is_strong(kept, list, length)) {
-            nearest = distance;
-            chosen = list[length - 1];
+/* The shares have already divided the seats among the steady nodes, but without regard to the witness. */
+static bool may_replace(const struct reseating *r, const uint32_t *picks, unsigned seat, uint32_t bidder) {
+    const struct share_node *nodes = r->shares->nodes, *seated = &nodes[picks[seat]];
+    unsigned part_time = 0;
+    for (unsigned k = 0; k < r->seats->data; k++) {
+        if (picks[k] == bidder) {
+            return false;
         }
+        part_time += nodes[picks[k]].is_part_time;
     }
-    list[length - 1] = chosen;
+    if (seated->is_part_time) {
+        return true;
+    }
+    if (nodes[bidder].is_part_time) {
+        return part_time < r->seats->part_time;
+    }
+    const struct member *witness = members_find(r->kept.members, r->seats->witness);
+    return witness && (members_share_host(witness, seated->row) || strcmp(witness->zone, seated->row->zone) == 0);
+}
+
+/* Gives the seat to one of the bidders that make the arc strong, drawn by their weights, if there is any. */
+static void reseat(const struct reseating *r, size_t arc, uint32_t *picks, unsigned seat) {
+    const uint32_t seated = picks[seat];
+    uint32_t chosen = seated;
+    uint64_t nearest = UINT64_MAX;
+    for (uint32_t bidder = 0; bidder < r->shares->node_count; bidder++) {
+        const uint64_t distance = mix64(r->seeds[bidder] + arc) / r->shares->nodes[bidder].weight;
+        if (distance >= nearest || !may_replace(r, picks, seat, bidder)) {
+            continue;
+        }
+        picks[seat] = bidder;
+        if (has_strong_picks(r, picks)) {
+            nearest = distance;
+            chosen = bidder;
+        }
+        picks[seat] = seated;
+    }
+    picks[seat] = chosen;
+}
+
+/* The steps before this one do not know the hosts and zones of part-time nodes and of the witness (I22). */
+static void strengthen(const struct reseating *r, size_t arc, uint32_t *picks) {
+    if (r->seats->part_time == 0 && r->seats->witness == 0) {
+        return;
+    }
+    for (unsigned seat = r->seats->data; seat-- > 0 && !has_strong_picks(r, picks);) {
+        reseat(r, arc, picks, seat);
+    }
 }
 
 static int fill_lists(struct layer *layer, const struct members *members) {
@@ -135,15 +173,11 @@ static int fill_lists(struct layer *layer, const struct members *members) {
         goto done;
     }
 
-    const struct kept_strengths kept = kept_strengths_of(members);
+    const struct reseating reseating = {kept_strengths_of(members), seats, &shares, seeds};
     for (size_t arc = 0; arc < arcs; arc++) {
         uint32_t *list = layer->nodes + arc * layer->length;
+        strengthen(&reseating, arc, picks + arc * seats->data);
         write_list(seats, &shares, picks + arc * seats->data, list);
-        const bool ends_part_time =
-            seats->part_time > 0 && members_find(members, list[layer->length - 1])->role == MEMBER_PART_TIME;
-        if (ends_part_time && !is_strong(&kept, list, layer->length)) {
-            reseat_last(&kept, &shares, seeds, arc, list, layer->length);
-        }
         if (seats->part_time > 0 || seats->witness) {
             raise_host_limit(layer, members, list);
         }

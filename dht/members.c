@@ -225,7 +225,7 @@ uint64_t member_space(const struct member *row) {
 bool member_fit_equal(struct member_fit a, struct member_fit b) {
     return a.space == b.space && a.is_limited == b.is_limited && a.arcs_max == b.arcs_max &&
            a.keeps_metadata == b.keeps_metadata && a.host_strength == b.host_strength &&
-           a.zone_strength == b.zone_strength;
+           a.zone_strength == b.zone_strength && a.swarm_bytes == b.swarm_bytes;
 }
 
 /* It depends only on an id, so the member's arcs survive a change of its address, zone or number. */
@@ -401,6 +401,7 @@ static void row_copy(struct member *to, const struct member *from) {
     to->fit.keeps_metadata = from->fit.keeps_metadata;
     to->fit.host_strength = from->fit.host_strength;
     to->fit.zone_strength = from->fit.zone_strength;
+    to->fit.swarm_bytes = from->fit.swarm_bytes;
     CHECK(member_check(to) == 0);
     CHECK(row_equal(to, from));
 }

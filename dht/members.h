@@ -62,6 +62,7 @@ struct member_fit {
     bool keeps_metadata; /* a witness that has voted, and stays a learner beside a sole voter */
     /* The strengths (domains.h) that the weakest arc had when the member joined. Placement keeps them (I22). */
     uint8_t host_strength, zone_strength;
+    uint64_t swarm_bytes; /* that the swarm could hold then. Keeping the zones apart costs no part of them. */
 };
 bool member_fit_equal(struct member_fit a, struct member_fit b);
 

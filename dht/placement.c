@@ -195,6 +195,17 @@ unsigned placement_strength(const struct placement *p, const struct members *mem
     return least;
 }
 
+uint64_t placement_holds_bytes(const struct placement *p, const struct members *members) {
+    uint64_t arc_bytes = UINT64_MAX / p->arcs;
+    for (size_t i = 0; i < p->node_count; i++) {
+        if (p->nodes[i].load > 0) {
+            const uint64_t space = member_space(members_find(members, p->nodes[i].node));
+            arc_bytes = MIN(arc_bytes, space / p->nodes[i].load);
+        }
+    }
+    return p->layers[0]->length > 0 ? arc_bytes * p->arcs : 0;
+}
+
 uint32_t placement_witness(const struct placement *p) {
     for (unsigned i = 0; i < LAYERS_MAX && p->layers[i]; i++) {
         if (p->layers[i]->seats.witness != 0) {

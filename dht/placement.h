@@ -34,6 +34,8 @@ uint32_t placement_short_arcs(const struct placement *p); /* Limits cost these a
 uint32_t placement_load(const struct placement *p, uint32_t node);
 /* The least strength (domains.h) of any arc. `members` is the table that it was computed from. */
 unsigned placement_strength(const struct placement *p, const struct members *members, enum domain_kind kind);
+/* The bytes of files that fit with all their copies, until the first member is full. */
+uint64_t placement_holds_bytes(const struct placement *p, const struct members *members);
 uint32_t placement_witness(const struct placement *p);                     /* the one that has a seat, or 0 */
 bool placement_same(const struct placement *a, const struct placement *b); /* ignores the epochs */
 /* The voters of one arc, preferred leader first: returns its length, *ret_nodes points into p. */

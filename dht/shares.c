@@ -20,8 +20,9 @@
  */
 #define ZONE_LIFT_DIVISOR 3
 #define SPREAD_ROUNDS_MAX 40 /* They lift a share 100,000 times. */
-#define RATIO_BITS 29        /* finer than one replica of a million arcs */
-#define POOL_COMMON 0        /* a host at its limit has the pool 1 + its index */
+#define HALF_SHARE_BITS 16
+#define RATIO_BITS 29 /* finer than one replica of a million arcs */
+#define POOL_COMMON 0 /* a host at its limit has the pool 1 + its index */
 
 static int by_zone_then_number(const void *a, const void *b) {
     const struct share_node *x = a, *y = b;
@@ -209,11 +210,40 @@ static bool has_zone_above(const struct shares *s, unsigned replicas) {
     return false;
 }
 
-/* A zone that has grown by joins keeps giving, until the arcs are as strong as they were before (I22). */
-static void spread_zones(struct shares *s, unsigned zone_replicas_max) {
+/* Whether each zone that could gain more has the space for its present share of `swarm_bytes`. */
+static bool zones_hold(const struct shares *s, uint64_t swarm_bytes) {
+    for (const struct share_zone *zone = s->zones; zone < s->zones + s->zone_count; zone++) {
+        uint64_t lacking = (swarm_bytes >> HALF_SHARE_BITS) * (MIN(zone->share, SHARE_ONE) >> HALF_SHARE_BITS);
+        for (uint32_t i = zone->first; i < zone->first + zone->count; i++) {
+            lacking = saturating_sub(lacking, member_space(s->nodes[i].row));
+        }
+        if (zone->share < SHARE_ONE && lacking > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A zone that has grown since a join keeps giving, until the arcs are as strong as they were then (I22). After a loss
+ * of nodes, the small zones may lack the space for that, and the rebuild must not wait for them. */
+static void spread_as_at_join(struct shares *s, const struct member_fit *found, unsigned replicas) {
+    const unsigned most = domains_voters_max(found->zone_strength, replicas);
     for (int round = 0; round < SPREAD_ROUNDS_MAX; round++) {
-        if (!spread(s) || !has_zone_above(s, zone_replicas_max)) {
+        if (!has_zone_above(s, most) || !zones_hold(s, found->swarm_bytes) || !spread(s)) {
             return;
+        }
+    }
+}
+
+/* For each strength, the latest join that has found it counts. */
+static void spread_zones(struct shares *s, const struct members *members, unsigned replicas) {
+    unsigned strength = DOMAINS_ALL_IN_ONE;
+    (void)spread(s);
+    for (size_t i = members_count(members); i-- > 0;) {
+        const struct member *row = members_at(members, i);
+        if (member_serves(row) && row->fit.zone_strength > strength) {
+            strength = row->fit.zone_strength;
+            spread_as_at_join(s, &row->fit, replicas);
         }
     }
 }
@@ -263,7 +293,7 @@ int shares_init(struct shares *s, const struct members *members, const struct se
     hosts_assign(s, replicas);
     earn(s, replicas);
     group_by_zone(s);
-    spread_zones(s, domains_voters_max(domains_strength_to_keep(members, DOMAIN_ZONE), replicas));
+    spread_zones(s, members, replicas);
     share_out(s);
     for (uint32_t z = 0; z < s->zone_count; z++) {
         set_zone_limits(&s->zones[z]);

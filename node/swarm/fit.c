@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "crypto/minmax.h"
+#include "dht/domains.h"
 #include "node/chunks/repair_progress.h"
 #include "node/swarm/survey_internal.h"
 
@@ -60,6 +61,9 @@ static struct member_fit first_fit(const struct roster *r) {
     if (r->placement) {
         fit.host_strength = (uint8_t)placement_strength(r->placement, r->members, DOMAIN_HOST);
         fit.zone_strength = (uint8_t)placement_strength(r->placement, r->members, DOMAIN_ZONE);
+    }
+    if (fit.zone_strength != DOMAINS_ALL_IN_ONE) {
+        fit.swarm_bytes = placement_holds_bytes(r->placement, r->members);
     }
     return fit;
 }

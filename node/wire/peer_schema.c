@@ -244,8 +244,9 @@ static const struct field row_fields[] = {F_UINT(struct member, node),
                                           F_UINT(struct member, fit.arcs_max),
                                           F_BOOL(struct member, fit.keeps_metadata),
                                           F_UINT(struct member, fit.host_strength),
-                                          F_UINT(struct member, fit.zone_strength)};
-#define ROW_LATER 20 /* from the name on */
+                                          F_UINT(struct member, fit.zone_strength),
+                                          F_UINT(struct member, fit.swarm_bytes)};
+#define ROW_LATER 21 /* from the name on */
 const struct schema member_row_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER, .valid = row_valid};
 static const struct schema numbered_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER,
                                               .valid = numbered_valid};

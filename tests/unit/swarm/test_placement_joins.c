@@ -49,7 +49,8 @@ static struct member_fit strengths_of(const struct members *table) {
     struct placement *p = NULL;
     assert_int_equal(placement_new(table, BITS, 3, &p), 0);
     const struct member_fit fit = {.host_strength = (uint8_t)placement_strength(p, table, DOMAIN_HOST),
-                                   .zone_strength = (uint8_t)placement_strength(p, table, DOMAIN_ZONE)};
+                                   .zone_strength = (uint8_t)placement_strength(p, table, DOMAIN_ZONE),
+                                   .swarm_bytes = placement_holds_bytes(p, table)};
     placement_free(p);
     return fit;
 }
@@ -95,4 +96,27 @@ TEST(rows_of_older_releases_keep_their_weaker_placement) {
         count += count_weakening_joins(seed, false);
     }
     assert_true(count > 0);
+}
+
+TEST(a_tiny_zone_does_not_inherit_a_lost_one) {
+    struct members *table = NULL;
+    struct placement *p = NULL;
+    assert_int_equal(members_new(&table), 0);
+    for (uint32_t node = 1; node <= 7; node++) {
+        struct member row = row_of(node, node, node == 7 ? 3 : node % 3);
+        row.capacity *= node == 7 ? 1 : 20;
+        row.fit = strengths_of(table);
+        assert_int_equal(members_apply(table, &row, node), 0);
+    }
+    assert_int_equal(strengths_of(table).zone_strength, DOMAINS_KEEP_COPY + 1);
+    for (uint32_t node = 3; node <= 6; node += 3) {
+        struct member row = *members_find(table, node);
+        row.state = MEMBER_OUT;
+        row.changed = 8;
+        assert_int_equal(members_apply(table, &row, 8), 0);
+    }
+    assert_int_equal(placement_new(table, BITS, 3, &p), 0);
+    assert_in_range(placement_load(p, 7), 1, (1u << BITS) / 8);
+    placement_free(p);
+    members_free(table);
 }

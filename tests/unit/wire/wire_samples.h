@@ -287,8 +287,12 @@ static inline void sample_members(struct samples *s) {
     member_row_encode(&row, &s->buf);
     sample_done(s, "peer", "member-row", "max", 0);
     row = sample_member(2);
-    row.fit = (struct member_fit){
-        .space = 1 << 30, .is_limited = true, .arcs_max = 9, .host_strength = 2, .zone_strength = 1};
+    row.fit = (struct member_fit){.space = 1 << 30,
+                                  .is_limited = true,
+                                  .arcs_max = 9,
+                                  .host_strength = 2,
+                                  .zone_strength = 1,
+                                  .swarm_bytes = 1 << 20};
     member_row_encode(&row, &s->buf);
     sample_done(s, "peer", "member-row", "fit", 0);
     members_request_encode(&(const struct members_request){UINT64_MAX}, &s->buf);
