@@ -286,7 +286,7 @@ void repair_check_begin(struct repair *r);
 
 /* repair_pull.c */
 void repair_log_repaired(const struct repair_item *it, bool is_fetched);
-/* Starts as many pulls as the repair budget allows. */
+/* Starts as many pulls as the pace of background work allows. */
 void repair_pull_some(struct repair *r);
 
 /* repair_lost.c */

@@ -1,5 +1,5 @@
-/* Fetches missing chunks from other nodes and stores them, within the repair budget. Repairs, new replicas and drains
- * all take this path: rebuild the whole chunk, verify its digest, and store it or this replica's shard of it. A
+/* Fetches missing chunks from other nodes and stores them, within their share of the time. Repairs, new replicas and
+ * drains all take this path: rebuild the whole chunk, verify its digest, and store it or this replica's shard of it. A
  * chunk that arrives compressed stays so, unless the shard is smaller.
  *
  * A shard is stored only where the disk holds nothing of the chunk. A corrupt or outdated shard is replaced by a full
@@ -50,7 +50,7 @@ static void pull_over(struct pull *p, int status) {
     struct repair_item *it = pull_item(p);
     const struct chunks_params *params = &p->repair->chunks->params;
     p->item = NULL;
-    /* pull_begin charged the budget for a full chunk, because the size was not known yet. */
+    /* pull_begin charged the pace for a full chunk, because the size was not known yet. */
     pace_refund(groups_pace(params->groups), PACE_CHUNKS, CHUNK_STORED_MAX - p->size);
 
     if (it->pending == PENDING_FREE) {

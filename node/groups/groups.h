@@ -292,7 +292,7 @@ uint32_t groups_leading(const struct groups *g);
 /* Transfers all leaderships before a shutdown. Returns the number of groups that this node still leads although another
  * node could. Call it until it returns 0. */
 uint32_t groups_hand_over(struct groups *g);
-/* Returns the node's repair budget, which the groups own. */
+/* Returns the pace of background work, which the groups own. */
 struct pace *groups_pace(struct groups *g);
 /* Copies this module's gauges and counters into the metrics. */
 void groups_measure(struct groups *g);

@@ -20,7 +20,8 @@ static struct voter_nodes voters_without(const struct raft_config *config, const
     return voters;
 }
 
-/* A group that has lost a voter needs any copy that it can get. Leaders before protocol 12 move one voter at a time. */
+/* A group that has lost a voter needs any copy that it can get. Older releases may not complete a change of several
+ * voters. */
 static bool is_planned(const struct replica *r) {
     const struct raft_config *config = raft_config(r->raft);
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {

@@ -23,28 +23,9 @@
 #include "node/groups/placement/guards_internal.h"
 #include "node/groups/placement/rebuild_space.h"
 #include "node/groups/placement/slots.h"
+#include "node/groups/placement/voter_plan_internal.h"
 
 #define THIN_VOTERS 3 /* A group with fewer voters tolerates no failure. */
-
-struct goal {
-    const uint32_t *nodes;
-    unsigned count;
-};
-
-static struct goal goal_of(const struct replica *r) {
-    struct goal goal = {0};
-    goal.count = groups_placed(r->groups, r->group, &goal.nodes);
-    return goal;
-}
-
-static bool goal_has(const struct goal *goal, uint32_t node) {
-    for (unsigned i = 0; i < goal->count; i++) {
-        if (goal->nodes[i] == node) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* Returns whether a node of the placement has no vote. *ret_node is the first that can get a new replica, or 0. */
 static bool goal_missing(const struct replica *r, const struct raft_config *config, const struct goal *goal,
@@ -266,26 +247,6 @@ static bool drop_learner(struct replica *r, const struct raft_config *now, const
     return true;
 }
 
-/* Returns the joint configuration in which `learner` becomes a voter and `leaving` stops being one. Either may be 0.
- * Witnesses may leave too, so every guard must judge the result and not the arguments. */
-static struct raft_config plan_joint(const struct replica *r, const struct raft_config *now, uint64_t learner,
-                                     uint64_t leaving) {
-    struct raft_config config = *now;
-    for (uint32_t i = 0; i < config.count; i++) {
-        struct raft_replica *row = &config.replicas[i];
-        if (row->id == learner) {
-            row->flags = RAFT_VOTER;
-        } else if (row->flags & RAFT_VOTER) {
-            row->flags = row->id == leaving ? RAFT_VOTER_OLD : RAFT_VOTER | RAFT_VOTER_OLD;
-        }
-        if (row->id == leaving && leaving != r->move.dead && roles_places_learner(r->groups, r->group, row->node)) {
-            row->flags |= RAFT_LEARNER;
-        }
-    }
-    roles_drop_witnesses(r->groups, &config);
-    return config;
-}
-
 static bool swap_voters(struct replica *r, const struct raft_config *joint) {
     if (!propose(r, joint)) {
         return false;
@@ -298,86 +259,6 @@ static bool swap_voters(struct replica *r, const struct raft_config *joint) {
     return true;
 }
 
-/* The reasons for a voter to leave. Each outweighs all lower ones together. */
-enum {
-    RANK_FOLLOWER = 1,
-    RANK_DRAINING = 2,
-    RANK_SAME_HOST = 4,
-    RANK_NOT_STEADY = 8,
-    RANK_UNREACHABLE = 16,
-    RANK_SAME_ROLE = 32
-};
-
-/* Of the voters outside the placement, the one with the highest rank leaves first. A voter on the host of the node
- * `arriving` (0 if none) leaves in the same step, so that a move never puts more replicas on a host. The same
- * holds for the votes of part-time nodes, and of witnesses. */
-static unsigned leaving_rank(const struct replica *r, const struct raft_replica *row, uint32_t arriving) {
-    const struct groups *g = r->groups;
-    const struct member *own = members_find(g->members, row->node);
-    const struct member *other = members_find(g->members, arriving);
-    bool dead = !peers_alive(g->params.peers, row->node);
-    bool same_host = own && other && members_share_host(own, other);
-    bool draining = own && own->state == MEMBER_DRAINING;
-
-    unsigned rank = 0;
-    if (own && own->role != MEMBER_STEADY) {
-        rank |= RANK_NOT_STEADY;
-        if (other && other->role == own->role) {
-            rank |= RANK_SAME_ROLE;
-        }
-    }
-    if (dead) {
-        rank |= RANK_UNREACHABLE;
-    }
-    if (same_host) {
-        rank |= RANK_SAME_HOST;
-    }
-    if (draining) {
-        rank |= RANK_DRAINING;
-    }
-    if (row->id != r->id) {
-        rank |= RANK_FOLLOWER;
-    }
-    return rank;
-}
-
-static const struct raft_replica *surplus_voter(const struct replica *r, const struct raft_config *config,
-                                                const struct goal *goal, uint32_t arriving) {
-    const struct raft_replica *found = NULL;
-    for (uint32_t i = 0; i < config->count; i++) {
-        const struct raft_replica *row = &config->replicas[i];
-        if (!(row->flags & RAFT_VOTER) || goal_has(goal, row->node)) {
-            continue;
-        }
-        if (!found || leaving_rank(r, row, arriving) > leaving_rank(r, found, arriving)) {
-            found = row;
-        }
-    }
-    return found;
-}
-
-static uint32_t voter_count(const struct raft_config *config) {
-    uint32_t voters = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        if ((config->replicas[i].flags & RAFT_VOTER) != 0) {
-            voters++;
-        }
-    }
-    return voters;
-}
-
-/* Returns the voter that leaves when the learner on node `arriving` is promoted, or NULL. */
-static const struct raft_replica *replaced_voter(const struct replica *r, const struct raft_config *config,
-                                                 const struct goal *goal, uint32_t arriving) {
-    if (voter_count(config) < goal->count) {
-        return recoding_defers_growth(r) ? substitute_leaver(r->groups, config) : NULL;
-    }
-    if (goal_has(goal, arriving)) {
-        return surplus_voter(r, config, goal, arriving);
-    }
-    return substitute_leaver(r->groups, config);
-}
-
 /* The learner's node may have lost the replica with its disk. If it was recreated empty, the leader's match index for
  * it is too high, so it must be replaced. */
 static bool is_unusable(const struct replica *r, const struct raft_status *status, uint64_t learner) {
@@ -386,22 +267,14 @@ static bool is_unusable(const struct replica *r, const struct raft_status *statu
     return r->move.refused == learner || r->move.dead == learner || lost_state;
 }
 
-static bool is_full(const struct groups *g, uint32_t node) {
-    if (node == g->self) {
-        return groups_disk_state(g) == DISK_FULL;
-    }
-    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
-    return ping && ping->disk == DISK_FULL;
-}
-
 /* A full node must neither replace a voter that could stay nor enlarge the quorum (I22). */
 static bool promotion_lacks_space(const struct replica *r, const struct raft_replica *learner,
                                   const struct raft_replica *leaving) {
-    if (!is_full(r->groups, learner->node) || !groups_has_feature(r->groups, FEATURE_REAL_SPACE)) {
+    if (!plan_is_full(r->groups, learner->node) || !groups_has_feature(r->groups, FEATURE_REAL_SPACE)) {
         return false;
     }
     if (!leaving) {
-        return voter_count(raft_config(r->raft)) % 2 == 1;
+        return plan_count_voters(raft_config(r->raft)) % 2 == 1;
     }
     return groups_member_state(r->groups, leaving->node) == MEMBER_UP;
 }
@@ -442,7 +315,7 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
     if (!prepare_learner(r, status, learner)) {
         return;
     }
-    const struct raft_replica *leaving = replaced_voter(r, config, goal, learner->node);
+    const struct raft_replica *leaving = plan_replaced_voter(r, config, goal, learner->node);
     if (promotion_lacks_space(r, learner, leaving)) {
         return;
     }
@@ -494,7 +367,7 @@ static const struct raft_replica *dead_voter(const struct replica *r, const stru
         return NULL;
     }
     const struct raft_replica *row = raft_config_find(config, r->move.dead);
-    if (!row || !(row->flags & RAFT_VOTER) || voter_count(config) <= 1) {
+    if (!row || !(row->flags & RAFT_VOTER) || plan_count_voters(config) <= 1) {
         return NULL;
     }
     return row;
@@ -511,7 +384,7 @@ static void send_removals(struct replica *r, const struct raft_config *config) {
     }
 }
 
-/* READY means that the next step can start as soon as the node's repair budget allows. */
+/* READY means that the next step can start as soon as the pace admits a move. */
 enum replica_progress { SETTLED, WAITING, READY, MOVING };
 
 static enum replica_progress begin_removal(struct replica *r, const struct raft_config *joint, bool may_start) {
@@ -591,25 +464,6 @@ static enum replica_progress overtake_learner(struct replica *r, const struct ra
     return WAITING;
 }
 
-static bool is_limited(const struct groups *g, uint32_t node) {
-    const struct member *member = groups_member(g, node);
-    return member && member->fit.is_limited;
-}
-
-/* Voters that have no space for the arc leave together, because none of them may be able to complete its chunks. */
-static struct raft_config plan_removal(const struct replica *r, const struct raft_config *now, uint64_t leaving) {
-    struct raft_config joint = plan_joint(r, now, 0, leaving);
-    for (struct raft_replica *row = joint.replicas; row < joint.replicas + joint.count; row++) {
-        const bool lacks_space = is_limited(r->groups, row->node) || is_full(r->groups, row->node);
-        if ((row->flags & RAFT_VOTER) && lacks_space && !groups_places(r->groups, r->group, row->node)) {
-            const bool stays = roles_places_learner(r->groups, r->group, row->node);
-            row->flags = stays ? RAFT_VOTER_OLD | RAFT_LEARNER : RAFT_VOTER_OLD;
-        }
-    }
-    roles_drop_witnesses(r->groups, &joint);
-    return joint;
-}
-
 /* A joint configuration cannot be undone. If full disks keep the voters that stay from storing a chunk on a majority,
  * it would refuse every put and might never end, even after the drain or the change of role is undone. A steady
  * voter without a drain or a limit leaves for a lower replica count, which is a way out of a full swarm. */
@@ -618,7 +472,7 @@ static bool removal_lacks_space(const struct replica *r, const struct raft_confi
     const enum member_state state = groups_member_state(r->groups, leaving->node);
     const bool is_steady = groups_member_role(r->groups, leaving->node) == MEMBER_STEADY;
     uint32_t staying = 0, full = 0;
-    if (is_steady && state == MEMBER_UP && !is_limited(r->groups, leaving->node)) {
+    if (is_steady && state == MEMBER_UP && !plan_is_limited(r->groups, leaving->node)) {
         return false;
     }
     if (state != MEMBER_OUT && replica_is_given_up(r, leaving)) { /* A member that is out may return. */
@@ -629,7 +483,7 @@ static bool removal_lacks_space(const struct replica *r, const struct raft_confi
             continue;
         }
         staying++;
-        if (is_full(r->groups, row->node)) {
+        if (plan_is_full(r->groups, row->node)) {
             full++;
         }
     }
@@ -645,46 +499,6 @@ static enum replica_progress drop_voters(struct replica *r, const struct raft_co
 }
 
 /* ---- reaching the placement in one change ------------------------------------------------------------------------ */
-
-static bool has_vote(const struct raft_config *config, uint32_t node) {
-    const struct raft_replica *row = raft_config_find_node(config, node);
-    return row && (row->flags & RAFT_VOTER);
-}
-
-/* Whether a single step that could come next would weaken the group. */
-static bool needs_direct_change(const struct replica *r, const struct raft_config *config, const struct goal *goal) {
-    bool is_missing = false;
-    for (unsigned i = 0; i < goal->count; i++) {
-        const uint32_t node = goal->nodes[i];
-        if (has_vote(config, node)) {
-            continue;
-        }
-        is_missing = true;
-        if (roles_may_arrive(r, node) && !domain_guard_may_swap(r, node, replaced_voter(r, config, goal, node))) {
-            return true;
-        }
-    }
-    const struct raft_replica *extra = surplus_voter(r, config, goal, 0);
-    if (is_missing || !extra) {
-        return false;
-    }
-    const struct raft_config joint = plan_removal(r, config, extra->id);
-    return !domain_guard_may_enter(r, &joint);
-}
-
-static struct raft_config plan_direct(const struct replica *r, const struct raft_config *now, const struct goal *goal) {
-    struct raft_config joint = *now;
-    for (struct raft_replica *row = joint.replicas; row < joint.replicas + joint.count; row++) {
-        const bool voted = row->flags & RAFT_VOTER;
-        if (goal_has(goal, row->node)) {
-            row->flags = voted ? RAFT_VOTER | RAFT_VOTER_OLD : RAFT_VOTER;
-        } else if (voted) {
-            const bool stays = roles_places_learner(r->groups, r->group, row->node);
-            row->flags = stays ? RAFT_VOTER_OLD | RAFT_LEARNER : RAFT_VOTER_OLD;
-        }
-    }
-    return joint;
-}
 
 /* Returns a learner that the direct change cannot use, or NULL. */
 static const struct raft_replica *useless_learner(const struct replica *r, const struct raft_status *status,
@@ -707,10 +521,15 @@ static enum replica_progress prepare_learners(struct replica *r, const struct ra
             continue;
         }
         const enum learner_state state = learner_state_of(r, row);
-        if (state == LEARNER_UNREACHABLE || is_full(r->groups, row->node)) {
+        if (state == LEARNER_UNREACHABLE) {
+            r->move.prepared = 0;
             return WAITING;
         }
-        if (!(r->move.prepared & 1u << i) && !prepare_learner(r, status, row)) {
+        if (promotion_lacks_space(r, row, plan_surplus_voter(r, config, goal, row->node))) {
+            return WAITING;
+        }
+        const bool is_prepared = (r->move.prepared & 1u << i) && replica_caught_up(status, row->id);
+        if (!is_prepared && !prepare_learner(r, status, row)) {
             return state == LEARNER_ADVANCES ? MOVING : WAITING;
         }
         r->move.prepared |= (uint16_t)(1u << i);
@@ -741,8 +560,8 @@ static enum replica_progress step_directly(struct replica *r, const struct raft_
     }
 
     const struct raft_config joint = plan_direct(r, config, goal);
-    if (voter_count(config) > goal->count) {
-        return drop_voters(r, &joint, surplus_voter(r, config, goal, 0), may_start);
+    if (plan_count_voters(config) > goal->count) {
+        return drop_voters(r, &joint, plan_surplus_voter(r, config, goal, 0), may_start);
     }
     return swap_voters(r, &joint) ? MOVING : WAITING;
 }
@@ -765,7 +584,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
         const struct raft_config joint = plan_joint(r, config, 0, dead->id);
         return begin_removal(r, &joint, may_start);
     }
-    if (needs_direct_change(r, config, &goal)) {
+    if (plan_must_be_direct(r, config, &goal)) {
         return step_directly(r, status, config, &goal, may_start);
     }
     const uint32_t survivor = substitute_for_newcomer(r, config);
@@ -791,8 +610,8 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
         return begin_addition(r, config, missing, may_start);
     }
 
-    const struct raft_replica *extra = surplus_voter(r, config, &goal, 0);
-    if (extra && voter_count(config) > goal.count) {
+    const struct raft_replica *extra = plan_surplus_voter(r, config, &goal, 0);
+    if (extra && plan_count_voters(config) > goal.count) {
         const struct raft_config joint = plan_removal(r, config, extra->id);
         return drop_voters(r, &joint, extra, may_start);
     }
@@ -820,7 +639,7 @@ static enum replica_progress step_learners(struct replica *r, const struct raft_
         }
         const bool is_placed = roles_places_learner(g, r->group, row->node) || groups_places(g, r->group, row->node);
         const bool is_spare_copy =
-            voter_count(config) < goal_of(r).count && groups_member_state(g, row->node) == MEMBER_UP;
+            plan_count_voters(config) < goal_of(r).count && groups_member_state(g, row->node) == MEMBER_UP;
         if (!(is_placed || is_spare_copy) || is_unusable(r, status, row->id)) {
             if (!drop_learner(r, config, row)) {
                 return WAITING;
@@ -894,11 +713,11 @@ static uint8_t voters_reachable(const struct replica *r) {
 }
 
 bool reconcile_is_thin(const struct replica *r) {
-    return voter_count(raft_config(r->raft)) < THIN_VOTERS;
+    return plan_count_voters(raft_config(r->raft)) < THIN_VOTERS;
 }
 
-/* Starts moves of the ready groups that have `reachable` reachable voters, as far as moves_max and the repair budget
- * allow. Thin groups are exempt from the budget. Returns the number of groups stepped. */
+/* Starts moves of the ready groups that have `reachable` reachable voters, as far as moves_max and the pace
+ * allow. Thin groups are exempt from the pace. Returns the number of groups stepped. */
 static uint32_t start_moves(struct groups *g, uint32_t reachable, uint32_t *moving) {
     uint64_t now = clock_now_ms(g->params.clock);
     uint32_t stepped = 0;
@@ -952,7 +771,7 @@ void reconcile_fire(struct timer *timer) {
         g->reconcile.full_pass_ms = now;
     }
 
-    /* The groups with the fewest reachable voters are closest to losing data, so they get the budget first. */
+    /* The groups with the fewest reachable voters are closest to losing data, so they start first. */
     for (uint32_t reachable = 1; reachable <= RAFT_REPLICAS_MAX && ready > 0; reachable++) {
         ready -= start_moves(g, reachable, &moving);
     }
