@@ -11,6 +11,7 @@
 #include "simnet/swarm/checker.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/machines.h"
+#include "simnet/world/content.h"
 #include "simnet/world/disk_space.h"
 
 #define OVERHEAD_BYTES ((uint64_t)2 << 20) /* the space for one more chunk, and the metadata */
@@ -53,11 +54,13 @@ static uint64_t stored_bytes(const struct disaster *d) {
     return bytes;
 }
 
-/* Small files lie in the metadata, which space_of counts as taken. */
-static uint64_t chunked_bytes(const struct disaster *d) {
+/* A node stores the equal chunks of a file once. */
+static uint64_t distinct_bytes(const struct disaster *d) {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < d->file_count; i++) {
-        bytes += d->files[i].size > INLINE_MAX ? d->files[i].size : 0;
+        const struct inventory_file *file = &d->files[i];
+        const bool repeats = (file->content & CONTENT_REPEATS) && file->size > CHUNK_PLAIN_MAX;
+        bytes += repeats ? CHUNK_PLAIN_MAX + file->size % CHUNK_PLAIN_MAX : file->size;
     }
     return bytes;
 }
@@ -234,7 +237,7 @@ bool household_check_voters(struct disaster *d, unsigned before) {
             continue;
         }
         steady += has_role(d, host, MEMBER_STEADY);
-        ample += space_of(d, host) + OVERHEAD_BYTES >= chunked_bytes(d);
+        ample += space_of(d, host) + OVERHEAD_BYTES >= distinct_bytes(d);
         if (ample >= MAX(steady, 1)) {
             floor = MIN(floor, MAX(steady, 1));
         }
