@@ -61,8 +61,8 @@ KUBELET = {
 }
 
 # The first process of each pod only sleeps. Its usual image is in a registry.
-BUILD_IMAGES = """export STORAGE_DRIVER=vfs
-buildah() { command buildah --root "$PWD/../buildah" --runroot "$PWD/../buildah-run" "$@"; }
+BUILD_IMAGES = """
+buildah() { command buildah --storage-driver vfs --root "$PWD/../buildah" --runroot "$PWD/../buildah-run" "$@"; }
 publish() { buildah push --quiet --disable-compression "$1" "docker-archive:$1.archive:$2"; }
 for age in old new; do
     staged=$(buildah from scratch); buildah add "$staged" $age-image.tar /; buildah commit --rm "$staged" staged
