@@ -21,6 +21,7 @@
 #define PAUSED_MS 30000
 #define CHANGE_MS 400000
 #define OUT_MS 8000
+#define PINGS_MS 2000
 #define MACHINE_LOSSES 9
 #define PEAK_PERCENT 180 /* of the space at the start; decoding everything takes 400 */
 
@@ -244,16 +245,24 @@ void scenario_recode_undone(struct script *s) {
 }
 
 /* Other programs take all but `usable_bytes` of each disk, or of that of `only_host`, just after the forecast.
- * They later return it. */
+ * They later return it. Only pings tell a leader of another host's space, so host 6 is down until they have done so. */
 static void check_pause(struct recoded_swarm *r, uint32_t replicas, uint32_t only_host, uint64_t usable_bytes,
                         const char *reason) {
     struct sim_fixture *d = r->sim_fixture;
     d->stage.swarm.low_on_disk = true;
+    if (only_host != 0) {
+        fixture_crash(d, 6, SIM_CRASH_PROCESS);
+        fixture_run_for(d, PINGS_MS);
+    }
     set_replicas(r, replicas);
     for (uint32_t host = 1; host <= 6; host++) {
         if (only_host == 0 || host == only_host) {
             sim_disk_fill(fixture_host(d, host), disk_budget_reserve(r->capacity) + usable_bytes);
         }
+    }
+    if (only_host != 0) {
+        fixture_run_for(d, PINGS_MS);
+        fixture_start(d, 6);
     }
     for (uint64_t ms = 0; ms < PAUSED_MS; ms += LOOK_MS) {
         look(r);
