@@ -75,6 +75,10 @@ void swap_restart(struct chunks *c, const struct digest *digest) {
     (void)c, (void)digest;
 }
 
+void yield_note_client(struct chunks *c, size_t bytes) {
+    (void)c, (void)bytes;
+}
+
 static int set_up(void **state) {
     (void)state;
     memset(&f, 0, sizeof(f));
