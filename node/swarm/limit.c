@@ -116,6 +116,10 @@ static bool try_limit(struct space_survey *s, const struct limit_request *reques
 
 /* ---- the older members ------------------------------------------------------------------------------------------- */
 
+static bool is_ample(const struct surveyed_node *node, uint32_t load, uint64_t arc_bytes) {
+    return load > 0 && node->disk.space_bytes / load > CLEARLY_MORE(arc_bytes);
+}
+
 static uint64_t free_bytes_of(const struct surveyed_node *node) {
     return saturating_sub(node->disk.space_bytes, node->disk.used_bytes);
 }
@@ -134,11 +138,11 @@ static uint64_t burst_bytes_of(const struct space_survey *s) {
 /* A witness stores every chunk that a full voter refuses, so one burst of writes can fill it. */
 static bool is_soon_full(const struct space_survey *s, uint32_t node, uint64_t arc_bytes, uint64_t burst_bytes) {
     const struct surveyed_node *voter = &s->nodes[node];
-    if (is_nearly_full(voter)) {
-        return true;
-    }
     if (groups_is_witness(s->roster->params.groups, node)) {
-        return free_bytes_of(voter) < burst_bytes;
+        return is_nearly_full(voter) || free_bytes_of(voter) < burst_bytes;
+    }
+    if (node < s->roster->swarm.self && is_ample(voter, voter->placed, arc_bytes)) {
+        return false; /* The arcs would still need it, so its lack of space is no reason to drop a voter. */
     }
     return arcs_that_fit(voter, arc_bytes) < voter->placed;
 }
@@ -179,8 +183,7 @@ static bool assess_older(struct space_survey *s, uint32_t last, uint64_t arc_byt
         const unsigned count = placement_of(placement, arc, &voters);
         unsigned ample = 0;
         for (unsigned k = 0; k < count; k++) {
-            const uint32_t load = placement_load(placement, voters[k]);
-            ample += load > 0 && s->nodes[voters[k]].disk.space_bytes / load > CLEARLY_MORE(arc_bytes);
+            ample += is_ample(&s->nodes[voters[k]], placement_load(placement, voters[k]), arc_bytes);
         }
         is_writable = 2 * ample > count;
     }
