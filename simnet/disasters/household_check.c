@@ -54,11 +54,14 @@ static uint64_t stored_bytes(const struct disaster *d) {
     return bytes;
 }
 
-/* A node stores the equal chunks of a file once. */
+/* A node stores the equal chunks of a file once, and keeps nothing of a refused put. */
 static uint64_t distinct_bytes(const struct disaster *d) {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < d->file_count; i++) {
         const struct inventory_file *file = &d->files[i];
+        if (file->is_unacknowledged) {
+            continue;
+        }
         const bool repeats = (file->content & CONTENT_REPEATS) && file->size > CHUNK_PLAIN_MAX;
         bytes += repeats ? CHUNK_PLAIN_MAX + file->size % CHUNK_PLAIN_MAX : file->size;
     }
