@@ -128,6 +128,7 @@ static bool follow_space(const struct fit_look *look) {
         return has_grown && (look->is_pressed || look->overflows);
     }
     if (has_grown) {
+        state->fitted = 0; /* That estimate was made for less space. */
         report_space(look);
     } else if ((look->is_pressed || look->overflows) && others_have_space(look)) {
         state->yields_until_ms = look->now_ms + WRITERS_WAIT_MS;
