@@ -4,6 +4,7 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
+#define STAND_IN_BYTES_MIN (MEMBER_ALLOWED_MIN / 4)
 #define TOLERANT_VOTERS_MIN 3 /* the smallest group that continues without one voter */
 
 static bool serves_as(const struct seats *s, const struct member *row, enum member_role role) {
@@ -65,6 +66,14 @@ static bool witness_helps(uint32_t steady, unsigned hosts, uint32_t part_time, u
     return (always_on + fill_vacancies(always_on, part_time, replicas)) % 2 == 1;
 }
 
+/* A ceded seat costs a copy, so it only returns to a witness that has had it, and that can stand in for a voter. */
+static bool admits_witness(struct seat_rule rule, const struct member *witness) {
+    if (rule.ceded > 0) {
+        return witness->fit.keeps_metadata && member_space(witness) >= STAND_IN_BYTES_MIN;
+    }
+    return !rule.bars_witness;
+}
+
 /* A witness that loses its vote beside the last server has the only other copy of the names (I23). */
 static void keep_witness(struct seats *s, const struct member *witness) {
     if (witness->fit.keeps_metadata && seats_voters(s) == 1 && s->learner_count == 0) {
@@ -91,7 +100,7 @@ void seats_init(struct seats *s, const struct members *members, unsigned replica
 
     unsigned witnesses = 0;
     const unsigned seated = (unsigned)MAX(saturating_sub(MIN(steady, replicas), rule.ceded), 1);
-    const bool has_witness = counts[MEMBER_WITNESS] > 0 && !rule.bars_witness;
+    const bool has_witness = counts[MEMBER_WITNESS] > 0 && admits_witness(rule, members_find(members, witness));
     if (has_witness && witness_helps(seated, count_hosts(s, members), part_time, replicas)) {
         s->witness = witness;
         witnesses = 1;

@@ -55,6 +55,17 @@ static struct member_fit strengths_of(const struct members *table) {
     return fit;
 }
 
+static void note_witness_vote(struct members *table) {
+    struct placement *p = NULL;
+    assert_int_equal(placement_new(table, BITS, 3, &p), 0);
+    if (placement_witness(p) != 0) {
+        struct member row = *members_find(table, placement_witness(p));
+        row.fit.keeps_metadata = true;
+        assert_int_equal(members_apply(table, &row, members_epoch(table)), 0);
+    }
+    placement_free(p);
+}
+
 /* Returns how many joins weaken an arc. */
 static unsigned count_weakening_joins(uint64_t seed, bool records_strengths) {
     static const enum member_role roles[] = {MEMBER_STEADY,    MEMBER_STEADY,    MEMBER_STEADY,
@@ -74,6 +85,7 @@ static unsigned count_weakening_joins(uint64_t seed, bool records_strengths) {
             row.fit = before;
         }
         assert_int_equal(members_apply(table, &row, node), 0);
+        note_witness_vote(table);
         const struct member_fit after = strengths_of(table);
         count += after.host_strength < before.host_strength || after.zone_strength < before.zone_strength;
         before = after;
