@@ -155,6 +155,7 @@ static int most_voters_in_zone(struct disaster *d, const struct raft_config *con
 
 static struct redundancy redundancy_of(struct disaster *d, const struct raft_config *config, uint64_t margin_bytes) {
     int voters = 0, working = 0, copies = 0;
+    unsigned working_zones = 0; /* one bit each */
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
         const uint32_t host = copies_host(&d->stage.swarm, row->node);
         if (!(row->flags & RAFT_VOTER)) {
@@ -165,6 +166,7 @@ static struct redundancy redundancy_of(struct disaster *d, const struct raft_con
         if (n && n->ready && !disk_full(n->ports.disk) &&
             disk_space(n->ports.disk).usable_bytes >= CHUNK_STORED_MAX + margin_bytes) {
             working++;
+            working_zones |= 1u << host % MAX(d->stage.swarm.zones, 1);
             copies += !has_role(d, host, MEMBER_WITNESS);
         }
     }
@@ -173,7 +175,7 @@ static struct redundancy redundancy_of(struct disaster *d, const struct raft_con
     return (struct redundancy){.spare = spare,
                                .has_second_copy = copies > 1,
                                .survives_zone = most_in_zone <= spare,
-                               .has_second_zone = most_in_zone < voters && working == voters,
+                               .has_second_zone = (working_zones & (working_zones - 1)) != 0,
                                .survives_machine =
                                    spare > 0 && (int)machines_most_voters(&d->stage.swarm, config) <= spare,
                                .voters = (unsigned)voters};
