@@ -160,7 +160,8 @@ const struct cli_option tree_common_options[] = {
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.",
      CLI_FIELD(read_tree_flag, bool, struct tree_options, dry_run)},
     {"verbose", 'v', NULL, "Print each action when it is done.", CLI_FLAG(struct tree_options, verbose)},
-    {"quiet", 'q', NULL, "Print no progress and no summary, not even on a terminal.", CLI_FLAG(struct tree_options, quiet)},
+    {"quiet", 'q', NULL, "Print no progress and no summary, not even on a terminal.",
+     CLI_FLAG(struct tree_options, quiet)},
     {0}};
 
 const struct cli_option tree_local_options[] = {
