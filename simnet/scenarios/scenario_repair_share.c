@@ -104,11 +104,11 @@ static void read_ended(void *ctx, int status, const uint8_t *body, size_t size) 
 }
 
 /* Another node reads for its client. The chunk does not exist, so that takes no bandwidth from the rebuild. */
-static void read_once(const struct filling *f) {
+static void read_once(const struct filling *f, uint32_t host) {
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     chunk_get_encode(&(const struct chunk_get_request){.digest = {{1}}}, &body);
-    peers_request(node_peers(node_of(f, 1)), number_of(f, NEWCOMER), LANE_BULK, OP_CHUNK_GET, &body, SOON_MS,
+    peers_request(node_peers(node_of(f, host)), number_of(f, NEWCOMER), LANE_BULK, OP_CHUNK_GET, &body, SOON_MS,
                   read_ended, NULL);
     buf_release(&body);
 }
@@ -118,7 +118,8 @@ static void run_load(const struct filling *f, enum load load, uint32_t lasts_ms)
         if (load == LOAD_WRITES || (load == LOAD_LIGHT && ms % 200 == 0)) {
             write_once(f);
         } else if (load == LOAD_READS) {
-            read_once(f);
+            read_once(f,
+                      1 + ms / STEP_MS % FOUNDERS); /* The requests on one link arrive in bursts between its chunks. */
         }
         fixture_run_for(f->fixture, STEP_MS);
     }
@@ -158,7 +159,7 @@ static bool a_source_shows_limit(const struct filling *f) {
 }
 
 void scenario_rebuild_share(struct script *s) {
-    const struct filling f = begin_filling(s, NEWCOMER, 500);
+    const struct filling f = begin_filling(s, NEWCOMER, 480);
     for (uint32_t host = 1; host <= FOUNDERS; host++) {
         set_priority(&f, host, CLIENT_PRIORITY_BACKGROUND); /* Only the new node yields. */
     }
@@ -179,7 +180,7 @@ void scenario_rebuild_share(struct script *s) {
 
 /* The clients write to an arc that the new node does not get, so only its sources see them. */
 void scenario_rebalance_share(struct script *s) {
-    struct filling f = begin_filling(s, FOUNDERS, 500);
+    struct filling f = begin_filling(s, FOUNDERS, 480);
     const uint64_t idle = rate_beside(&f, LOAD_NONE);
     while (!s->failed && groups_places(node_groups(node_of(&f, 1)), f.group, number_of(&f, NEWCOMER))) {
         f.group++;
