@@ -9,7 +9,10 @@ for node in 1 2 3; do
     disk $node 256
 done
 swarm 3 --arcs 64
-store 1 file 80
+# Small files fill the arcs evenly. With one chunk for each MiB, the desktop's two arcs could have twice the mean size.
+mkdir "$work/files"
+head -c $((73 * mib)) /dev/urandom | split -b 80k - "$work/files/"
+expect 0 "files are stored" shoal 1 put -r "$work/files" files/
 free=$(status_json 1 .usable)
 
 disk 4 256 192
@@ -26,4 +29,5 @@ await_status 1 "the freed disk gets a full share" "$is_fine and .members[3].repl
 await_status 1 "the moved chunks are deleted" "[.members[].used] | add < 260 * $mib"
 fallocate -l $(($(df -B1 --output=avail "$work/disk2" | tail -n 1) - 12 * mib)) "$work/disk2/other" || fail "cannot fill"
 await_status 1 "a disk that other files fill gives up arcs" "$is_fine and .members[1].replicas < 40"
-must_be_same 2 file "$work/file"
+expect 0 "the files are read" shoal 2 get -r files/ "$work/back"
+diff -r "$work/files" "$work/back" || fail "the files differ"
