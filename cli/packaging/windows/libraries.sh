@@ -29,13 +29,12 @@ step_dlls() {
     command -v micromamba >/dev/null || unavailable "micromamba is not installed; it downloads conda-forge's DLLs"
     rm -rf conda packages
     CONDA_OVERRIDE_WIN=10 CONDA_PKGS_DIRS=$prefix/packages micromamba create -y -p "$prefix/conda" --platform win-64 \
-        -c conda-forge libsodium zstd libexpat libiconv pcre2 'openssl=3' 'libcurl<8.19' ||
+        -c conda-forge libsodium libexpat libiconv pcre2 'openssl=3' 'libcurl<8.19' ||
         unavailable "conda-forge's DLLs cannot be downloaded"
-    for package in libsodium zstd libexpat libiconv pcre2 openssl libcurl libssh2 libzlib vc14_runtime; do
+    for package in libsodium libexpat libiconv pcre2 openssl libcurl libssh2 libzlib vc14_runtime; do
         cp -rT "$(find packages -path "*/$package-[0-9]*/info/licenses")" "licenses/$package"
     done
     describe libsodium 1 "$conda/bin/libsodium.dll"
-    describe libzstd 1 "$conda/bin/zstd.dll"
     describe expat 2 "$conda/bin/libexpat.dll"
     describe iconv 1 "$conda/bin/iconv.dll"
     describe libpcre2-posix 10 "$conda/bin/pcre2-posix.dll"
@@ -128,6 +127,14 @@ step_utf8proc() {
     describe libutf8proc "$version" -lutf8proc
 }
 
+# Other versions compress to other bytes, so the seeds' hashes would differ from Linux's.
+step_zstd() {
+    enter_source libzstd
+    compile_archive zstd -DZSTD_DISABLE_ASM lib/common/*.c lib/compress/*.c lib/decompress/*.c
+    cp lib/zstd.h lib/zstd_errors.h "$prefix/include"
+    describe libzstd "$version" -lzstd
+}
+
 step_microhttpd() {
     enter_source libmicrohttpd
     # libtool drops compiler options that it does not know, so the DLL is linked here.
@@ -153,7 +160,7 @@ cd "$prefix"
 mkdir -p bin include lib/pkgconfig licenses src finished
 exec 9>lock
 flock 9
-for step in runtime dlls headers lists lmdb libuv utf8proc jansson isal cmocka microhttpd; do
+for step in runtime dlls headers lists lmdb libuv utf8proc jansson isal zstd cmocka microhttpd; do
     [ ! -e "finished/$step" ] || continue
     echo "== $step"
     ("step_$step")

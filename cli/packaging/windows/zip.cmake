@@ -1,5 +1,5 @@
 # Copies the DLLs beside shoal.exe, and packs both with the manual and the licences.
-set(dlls libsodium zstd libexpat iconv charset pcre2-8 pcre2-posix libcrypto-3-x64 libcurl libssh2 zlib vcruntime140)
+set(dlls libsodium libexpat iconv charset pcre2-8 pcre2-posix libcrypto-3-x64 libcurl libssh2 zlib vcruntime140)
 list(TRANSFORM dlls REPLACE ".+" "${SHOAL_WINDOWS_PREFIX}/conda/Library/bin/\\0.dll")
 list(APPEND dlls ${SHOAL_WINDOWS_PREFIX}/bin/libmicrohttpd-12.dll)
 file(COPY ${dlls} DESTINATION ${CMAKE_BINARY_DIR})
