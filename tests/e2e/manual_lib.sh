@@ -9,7 +9,7 @@ crash() { # N
 # lose_file N TEXT: the only node N loses the small file with this content to corruption, and records the loss.
 lose_file() {
     stop_node "$1"
-    sed -i "s/$2/$(echo "$2" | tr a-z b-za)/g" "$work/$1/meta/data.mdb"
+    sed -i "s/$2/$(echo "$2" | tr '[:lower:]' '[:upper:]')/g" "$work/$1/meta/data.mdb"
     "$SHOAL" rescue -d "$work/$1" --repair --yes >"$work/repair" 2>&1 && start "$1"
 }
 
