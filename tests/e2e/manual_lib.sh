@@ -8,6 +8,7 @@ crash() { # N
 
 # lose_file N TEXT: the only node N loses the small file with this content to corruption, and records the loss.
 lose_file() {
+    wait_for 60 "the lazy commit of the file" grep -qa "$2" "$work/$1/meta/data.mdb"
     stop_node "$1"
     sed -i "s/$2/$(echo "$2" | tr '[:lower:]' '[:upper:]')/g" "$work/$1/meta/data.mdb"
     "$SHOAL" rescue -d "$work/$1" --repair --yes >"$work/repair" 2>&1 && start "$1"
