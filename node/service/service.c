@@ -12,6 +12,8 @@
 #include "node/service/operation_internal.h"
 #include "node/base/fs_backup.h"
 
+#define FIRST_REQUEST_OF_0_7 CLIENT_YIELD
+
 static const struct family *const families[] = {&files_family,   &bucket_family, &listing_family, &spaces_family,
                                                 &commit_family,  &swarm_family,  &rescue_family,  &versions_family,
                                                 &access_family,  &backup_family, &gateway_family, &telemetry_family,
@@ -84,12 +86,20 @@ static bool is_write(const struct operation *op, const struct client_message *me
     return op->rule.access == ACCESS_WRITE;
 }
 
+/* Each exported operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX, and a longer text omits the series that are
+ * zero. Those of release 0.6.0 leave no space for later operations. */
+static void export_metrics(struct metrics *metrics, enum client_kind kind) {
+    if (kind < FIRST_REQUEST_OF_0_7) {
+        metrics->operation_names[kind] = client_kind_name(kind);
+    }
+}
+
 static void begin(struct channel *channel, const struct operation *op, const struct client_message *message) {
     struct service *s = channel->service;
     const bool displaced = is_displaced(channel, op);
     struct service_request *r = NULL;
     char why[CLIENT_MESSAGE_MAX] = "";
-    s->params.metrics->operation_names[op->request_kind] = client_kind_name(op->request_kind);
+    export_metrics(s->params.metrics, op->request_kind);
     channel->streams = op->input != NULL;
     if (stop_refuses(&s->requests, channel, message)) {
         const struct client_message refusal = multiplex_stop_refusal();
@@ -325,21 +335,17 @@ void service_stored(void *service) {
 
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
-#define FIRST_REQUEST_OF_0_7 CLIENT_YIELD
-
-/* Each named operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX. Those on files and spaces are exported from the
- * start, so that rate() sees their first errors, and the administrative ones after their first request. So are all
- * newer ones, because the text has no space for more. */
+/* The operations on files and spaces are exported from the start, so that rate() sees their first errors, and the
+ * administrative ones after their first request. */
 static void register_operations(struct service_params *p) {
     _Static_assert(CLIENT_KINDS <= METRIC_OPERATIONS, "every request has its metrics");
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
         const struct operation *op = service_operation(kind);
         CHECK(!op || op->rule.names != 0);
         p->serves_data[kind] = op && !operation_is_operational(op);
-        if (p->serves_data[kind] && kind < FIRST_REQUEST_OF_0_7) {
-            p->metrics->operation_names[kind] = client_kind_name(kind);
-        } else {
-            p->metrics->operation_names[kind] = NULL;
+        p->metrics->operation_names[kind] = NULL;
+        if (p->serves_data[kind]) {
+            export_metrics(p->metrics, kind);
         }
     }
 }
