@@ -42,6 +42,9 @@ static size_t allowed_size(const struct volume *v, const char *name) {
         if ((v->limits & VOLUME_NO_PUNCTUATION) && strchr(VOLUME_PUNCTUATION, name[at])) {
             return at;
         }
+        if ((v->limits & VOLUME_NO_BACKSLASH) && name[at] == '\\') {
+            return at;
+        }
         if ((v->limits & VOLUME_ONLY_UTF8) && character == 0) {
             return at;
         }

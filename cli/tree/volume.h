@@ -22,13 +22,15 @@ enum volume_limit {
     VOLUME_NO_TIMES = 1 << 12,
     VOLUME_NARROW_TIMES = 1 << 13, /* it may change a time before 1980 or after 2037 */
     VOLUME_HIDES_LINKS = 1 << 14,  /* the hard links of a file show different inode numbers */
-    VOLUME_NO_SYNCFS = 1 << 15     /* only fsync(2) makes a file durable */
+    VOLUME_NO_SYNCFS = 1 << 15,    /* only fsync(2) makes a file durable */
+    VOLUME_NO_BACKSLASH = 1 << 16  /* Linux's client of SMB refuses it, but maps the other punctuation */
 };
 
-#define VOLUME_PUNCTUATION "\"*:<>?\\|"
+#define VOLUME_PUNCTUATION "\"*:<>?|"
 #define VOLUME_MERGES_NAMES (VOLUME_IGNORES_CASE | VOLUME_IGNORES_FORM)
-#define VOLUME_FORBIDS_NAMES \
-    (VOLUME_NO_PUNCTUATION | VOLUME_NO_CONTROLS | VOLUME_ONLY_UTF8 | VOLUME_NO_FINAL_DOT | VOLUME_NO_DEVICE_NAMES)
+#define VOLUME_FORBIDS_NAMES                                                                                     \
+    (VOLUME_NO_PUNCTUATION | VOLUME_NO_BACKSLASH | VOLUME_NO_CONTROLS | VOLUME_ONLY_UTF8 | VOLUME_NO_FINAL_DOT | \
+     VOLUME_NO_DEVICE_NAMES)
 #define VOLUME_COARSEST_NS 2000000000u /* FAT */
 
 /* All zeros describe a file system such as ext4, which holds everything. */

@@ -20,9 +20,9 @@
 #define NTFS_UNIT_NS 100
 #define EXFAT_UNIT_NS (10 * NS_PER_MS)
 #define FAT_LIMITS                                                                                               \
-    (VOLUME_IGNORES_CASE | VOLUME_NO_PUNCTUATION | VOLUME_NO_CONTROLS | VOLUME_ONLY_UTF8 | VOLUME_NO_FINAL_DOT | \
-     VOLUME_NO_MODES | VOLUME_NO_OWNERS | VOLUME_NO_XATTRS | VOLUME_NO_SYMLINKS | VOLUME_NO_HARD_LINKS |         \
-     VOLUME_NARROW_TIMES)
+    (VOLUME_IGNORES_CASE | VOLUME_NO_PUNCTUATION | VOLUME_NO_BACKSLASH | VOLUME_NO_CONTROLS | VOLUME_ONLY_UTF8 | \
+     VOLUME_NO_FINAL_DOT | VOLUME_NO_MODES | VOLUME_NO_OWNERS | VOLUME_NO_XATTRS | VOLUME_NO_SYMLINKS |          \
+     VOLUME_NO_HARD_LINKS | VOLUME_NARROW_TIMES)
 /* Windows can create CON and "a.", but its other programs could not open or delete them. */
 #define WINDOWS_LIMITS                                                                                    \
     (VOLUME_IGNORES_CASE | VOLUME_FORBIDS_NAMES | VOLUME_NO_MODES | VOLUME_NO_OWNERS | VOLUME_NO_XATTRS | \
@@ -103,6 +103,7 @@ static void try_names(struct volume_trial *trial) {
     } names[] = {{VOLUME_IGNORES_CASE, "", "a", "A"},
                  {VOLUME_IGNORES_FORM, "", "\u00e9", "e\u0301"},
                  {VOLUME_NO_PUNCTUATION, "", VOLUME_PUNCTUATION, NULL},
+                 {VOLUME_NO_BACKSLASH, "", "\\b", NULL},
                  {VOLUME_NO_CONTROLS, "", "\x01", NULL},
                  {VOLUME_ONLY_UTF8, "", "\xff", "\xfe"},
                  {VOLUME_NO_FINAL_DOT, "", "b.", "b"},

@@ -137,6 +137,13 @@ ok "undo after mv restores the moved file"
 
 # --- results --------------------------------------------------------------------------------------------------------
 
+create logs/12:00.log 'logs/a\b'
+s sync logs b/share/
+restricted smb s sync --back share b/share/
+is "$(cd share && echo *)" "12:00.log $(cd share && echo a_b~????????)"
+rm -r logs
+ok "a share that refuses only the backslash keeps the other punctuation"
+
 touch -d '2001-02-03 04:05:07.5' d/a
 s sync d b/times/
 restricted seconds s sync --back coarse b/times/

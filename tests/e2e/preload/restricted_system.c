@@ -4,6 +4,7 @@
  *   proc      /proc is not mounted
  *   syncfs    the call fails with EIO
  *   seconds   modification times are cut to even seconds
+ *   smb       every disk is a share of SMB, on which no file with a backslash can be created
  *   append    each read of the file $RESTRICT_FILE makes it grow
  *   rewrite   the same, and its first byte changes */
 #include <dlfcn.h>
@@ -15,9 +16,11 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define SYSCALL_ARGUMENTS 6
+#define TYPE_SMB2 0xfe534d42u
 
 static bool restricts(const char *word) {
     const char *words = getenv("RESTRICT");
@@ -52,6 +55,25 @@ int access(const char *path, int mode) {
 
 int linkat(int from_at, const char *from, int to_at, const char *to, int flags) {
     return is_hidden(from) ? refuse(ENOENT) : (int)syscall(SYS_linkat, from_at, from, to_at, to, flags);
+}
+
+int fstatfs(int fd, struct statfs *fs) {
+    const int rc = (int)syscall(SYS_fstatfs, fd, fs);
+    if (restricts("smb")) {
+        fs->f_type = TYPE_SMB2;
+    }
+    return rc;
+}
+
+int openat(int at, const char *path, int flags, ...) {
+    va_list list;
+    va_start(list, flags);
+    const mode_t mode = va_arg(list, mode_t);
+    va_end(list);
+    if (restricts("smb") && strchr(path, '\\')) {
+        return refuse(EINVAL);
+    }
+    return (int)syscall(SYS_openat, at, path, flags, mode);
 }
 
 int syncfs(int fd) {

@@ -40,7 +40,7 @@ TEST(each_limit_forbids_only_its_own_names) {
         const char *name;
         uint32_t limit;
     } cases[] = {{"q?", VOLUME_NO_PUNCTUATION},
-                 {"..\\x", VOLUME_NO_PUNCTUATION},
+                 {"..\\x", VOLUME_NO_BACKSLASH},
                  {"a:b", VOLUME_NO_PUNCTUATION},
                  {"a\tb", VOLUME_NO_CONTROLS},
                  {"caf\xe9", VOLUME_ONLY_UTF8},
