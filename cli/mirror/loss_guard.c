@@ -131,6 +131,19 @@ const char *option_to_copy_back(const struct tree_options *options) {
     return options->bucket.updates ? " --bucket-settings" : "";
 }
 
+static void report_held(const struct loss_guard *guard, const struct transfer *t) {
+    if (guard->is_unsure && !guard->is_rolled_back) {
+        cli_error("sync: the record of loss for %s is unreadable, so %" PRIu64
+                  " of the files in %s will not be deleted or replaced; correct the error above, and retry",
+                  t->from, guard->held, t->to);
+        return;
+    }
+    cli_error(
+        "sync: the swarm of %s may have lost data, so %" PRIu64 " of the files in %s will not be deleted or replaced; "
+        "copy them back with 'sync --update%s' in the other direction, or give them up with 'shoal lost --accept'",
+        t->from, guard->held, t->to, option_to_copy_back(t->options));
+}
+
 void loss_guard_withhold(struct loss_guard *guard, struct transfer *t) {
     const uint64_t held_by_others = t->plan.held, reported = guard->held;
     guard->held = 0;
@@ -147,11 +160,7 @@ void loss_guard_withhold(struct loss_guard *guard, struct transfer *t) {
 
     guard->held = t->plan.held - held_by_others + t->plan.outdated;
     if (guard->held > 0 && (!t->is_partial || reported == 0)) {
-        cli_error(
-            "sync: the swarm of %s may have lost data, so %" PRIu64
-            " of the files in %s will not be deleted or replaced; "
-            "copy them back with 'sync --update%s' in the other direction, or give them up with 'shoal lost --accept'",
-            t->from, guard->held, t->to, option_to_copy_back(t->options));
+        report_held(guard, t);
     }
 }
 

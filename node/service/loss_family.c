@@ -99,11 +99,12 @@ static bool read_arc(struct fan_lane *lane) {
     return true;
 }
 
-/* A client with a prefix may send this, so the response has no names. */
+/* A client with a prefix may send this, so the response has no names. The first partition is that of a tree. */
 static bool read_partition(struct fan_lane *lane) {
     const struct loss_work *w = work_of(lane->fan);
     const struct query query = {.kind = QUERY_LOSSES, .u.losses = {.bucket = bucket_of(w), .last_kind = LOSS_PENDING}};
-    const uint64_t position = name_partition_position(w->bucket.bucket, w->bucket.bucket_size, lane->number);
+    const unsigned partition = (name_partition(&w->bucket) + lane->number) % NAME_PARTITIONS;
+    const uint64_t position = name_partition_position(w->bucket.bucket, w->bucket.bucket_size, partition);
     groups_query(w->groups, groups_of(w->groups, position), &query, GROUP_TIMEOUT_MS, page_read, lane);
     return true;
 }
@@ -131,6 +132,32 @@ static void pages_read(struct fan_out *fan, int status) {
     buf_release(&rows);
 }
 
+static void root_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct loss_work *w = ctx;
+    struct fs_response response = {0};
+    (void)config;
+    if (status == 0) {
+        status = schema_decode(&fs_response_schema, result, size, &response);
+    }
+    if (status != 0 || response.refusal != FS_OK) {
+        finish(w, ERR_UNAVAILABLE, NULL);
+        return;
+    }
+    w->fan.end = 1;
+    pages_read(&w->fan, 0);
+}
+
+/* A file system has all its names in the arc of its tree, so it does not need the quorums of the other partitions. */
+static void partitions_read(struct fan_out *fan, int status) {
+    struct loss_work *w = work_of(fan);
+    if (status != ERR_UNAVAILABLE || w->pages[0].size == 0) {
+        pages_read(fan, status);
+        return;
+    }
+    const struct query query = {.kind = QUERY_FS, .name = w->bucket, .u.fs = {.op = FS_GETATTR, .inode = FS_ROOT}};
+    groups_query(w->groups, groups_of(w->groups, name_position(&w->bucket)), &query, GROUP_TIMEOUT_MS, root_read, w);
+}
+
 static void losses_begin(struct service_request *r, const struct client_message *message) {
     struct loss_work *w = work_new(r, message);
     if (!w) {
@@ -144,8 +171,7 @@ static void losses_begin(struct service_request *r, const struct client_message 
     }
     w->fan = (struct fan_out){.end = MIN(arcs - cursor->arc, LOSS_PAGE_ARCS), .begin = read_arc, .done = pages_read};
     if (w->bucket.bucket_size > 0) {
-        w->fan.end = NAME_PARTITIONS;
-        w->fan.begin = read_partition;
+        w->fan = (struct fan_out){.end = NAME_PARTITIONS, .begin = read_partition, .done = partitions_read};
     } else if (cursor->from[0] != LOSS_PENDING) {
         w->fan.end = 1; /* It continues within an arc. */
     }
