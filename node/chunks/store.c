@@ -24,6 +24,7 @@
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
 #include "node/chunks/swap_internal.h"
+#include "node/store/deferred.h"
 #include "node/store/store.h"
 
 #define ARRIVAL_MAGIC 0x41525256u
@@ -137,7 +138,11 @@ static int claim_or_write(struct txn *t, const struct arrival *a) {
 static int write_run(struct txn *t, struct disk_op *op) {
     struct arrival *a = CONTAINER(op, struct arrival, op);
     uint64_t written = store_txn_bytes(t);
+    if (a->size >= BATCHED_SIZE_MIN) {
+        txn_defer_values(t, (struct slice){a->bytes->bytes, a->size}); /* The arrival keeps them until write_done. */
+    }
     int rc = claim_or_write(t, a);
+    txn_defer_values(t, (struct slice){0});
     a->before = rc == 0 && store_txn_bytes(t) == written;
     /* These results concern only this chunk, so they reach write_done without failing the transaction. */
     if (rc == ERR_NOT_FOUND || rc == ERR_EXISTS) {

@@ -24,8 +24,12 @@ int store_begin(struct store *s, bool write, struct txn **ret_txn) {
 }
 
 int store_commit(struct txn *t) {
-    if (t->error) {
-        int rc = t->error;
+    int rc = t->error;
+    if (rc == 0) {
+        rc = deferred_write(t);
+    }
+    deferred_release(t);
+    if (rc != 0) {
         t->ops->abort(t);
         return rc;
     }
@@ -33,6 +37,7 @@ int store_commit(struct txn *t) {
 }
 
 void store_abort(struct txn *t) {
+    deferred_release(t);
     t->ops->abort(t);
 }
 

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "node/store/deferred_internal.h"
 #include "node/store/tables/bulk_read_internal.h"
 #include "node/store/store.h"
 
@@ -44,6 +45,7 @@ struct txn {
     struct slice lent_value;
     struct slice range_end;             /* of the txn_del_range() in progress: its seeks need no later row */
     struct txn_destination destination; /* of the `get` in progress */
+    struct deferred_rows deferred;      /* An implementation sees only their placeholders and their final puts. */
     struct {
         enum txn_table table;
         size_t key_size; /* 0 if there is none */

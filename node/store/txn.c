@@ -88,7 +88,13 @@ void store_join(uint8_t *out, struct slice a, struct slice b) {
 }
 
 /* Every value that txn_get() and the seek functions return passes through this check. */
-static int verify(enum txn_table table, struct slice key, struct slice stored, struct slice *ret_value) {
+static int verify(const struct txn *t, enum txn_table table, struct slice key, struct slice stored,
+                  struct slice *ret_value) {
+    const struct slice *deferred = deferred_value(t, table, key);
+    if (deferred) {
+        *ret_value = *deferred;
+        return 0;
+    }
     if (!key_valid(key) || !store_row_is_intact(table, key, stored)) {
         return ERR_DAMAGED;
     }
@@ -163,7 +169,7 @@ int txn_get_into(struct txn *t, enum txn_table table, struct slice key, struct t
     }
     int rc = txn_get_stored_into(t, table, key, to, ret_value ? &stored : NULL);
     if (rc == 0 && ret_value) {
-        rc = verify(table, key, stored, &value);
+        rc = verify(t, table, key, stored, &value);
     }
     if (rc == ERR_DAMAGED && t->skips_corrupt) {
         return ERR_NOT_FOUND;
@@ -194,6 +200,10 @@ int txn_put(struct txn *t, enum txn_table table, struct slice key, struct slice 
     if (!key_valid(key) || value.size > TXN_VALUE_MAX) {
         return ERR_INVALID;
     }
+    deferred_cancel(t, table, key);
+    if (deferred_takes(t, value)) {
+        return deferred_put(t, table, key, value);
+    }
     put_u64(sum, store_row_sum(table, key, value));
     return txn_put_stored(t, table, key, value, (struct slice){sum, sizeof(sum)});
 }
@@ -208,6 +218,7 @@ int txn_del(struct txn *t, enum txn_table table, struct slice key) {
         return t->error;
     }
     txn_end_loans(t);
+    deferred_cancel(t, table, key);
     t->written_bytes += TOUCHED_BYTES;
     return txn_result(t, t->ops->del(t, table, key));
 }
@@ -257,7 +268,7 @@ static int seek_checked(struct txn *t, enum txn_table table, struct slice key, s
     }
 
     if (rc == 0 && ret_value) {
-        rc = verify(table, found, stored, &value);
+        rc = verify(t, table, found, stored, &value);
     }
     if (rc == ERR_DAMAGED && is_beyond_bound(t, found)) {
         return ERR_NOT_FOUND;

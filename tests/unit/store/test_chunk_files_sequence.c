@@ -8,6 +8,7 @@
 
 #include "node/base/buf.h"
 #include "node/store/chunk_files/chunks.h"
+#include "node/store/deferred.h"
 #include "node/store/repair/pages_internal.h"
 #include "tests/unit/linux_forms.h"
 #include "tests/unit/scratch.h"
@@ -27,6 +28,7 @@ struct sequence_fixture {
 
 static struct {
     unsigned overwrites; /* of pages other than LMDB's first two */
+    char kinds[64];      /* of the written pages, without repetitions: 't' for a tree and 'v' for a value */
     unsigned prefetches, evicted_tree_pages;
     uint64_t prefetched_bytes, evicted_bytes;
 } seen;
@@ -35,6 +37,14 @@ static void note_write(int fd, off_t offset) {
     struct stat st;
     assert_int_equal(fstat(fd, &st), 0);
     seen.overwrites += offset >= 2L * getpagesize() && offset < st.st_size;
+}
+
+static void note_kind(const void *page) {
+    const size_t count = strlen(seen.kinds);
+    const char kind = ((const struct page_head *)page)->kind == KIND_OVERFLOW ? 'v' : 't';
+    if (count == 0 || (seen.kinds[count - 1] != kind && count + 1 < sizeof(seen.kinds))) {
+        seen.kinds[count] = kind;
+    }
 }
 
 /* The store and LMDB call these five instead of the C library's. */
@@ -50,6 +60,9 @@ ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset) {
 
 ssize_t writev(int fd, const struct iovec *iovec, int count) {
     note_write(fd, lseek(fd, 0, SEEK_CUR));
+    for (int i = 0; i < count; i++) {
+        note_kind(iovec[i].iov_base);
+    }
     return syscall(SYS_writev, fd, iovec, count);
 }
 
@@ -94,6 +107,7 @@ static unsigned put_chunks(struct sequence_fixture *f, unsigned commits, size_t 
     seen.overwrites = 0;
     for (unsigned i = 0; i < commits; i++) {
         struct txn *t = begin(f->store, true);
+        txn_defer_values(t, (struct slice){f->bytes, size});
         for (int k = 0; k < PER_COMMIT; k++) {
             const struct digest name = name_of(f->count++);
             assert_int_equal(chunk_put(t, &name, f->bytes, size), 0);
@@ -139,6 +153,16 @@ TEST(large_chunks_only_append_also_after_a_pause, setup, teardown) {
     (void)put_chunks(f, 1, SMALL_BYTES);
     (void)store_return_space(f->store, false);
     assert_int_equal(put_chunks(f, 4, CHUNK_STORED_MAX), 0);
+}
+
+/* The tree after the values is LMDB's list of tables and its free list. */
+TEST(a_commit_writes_its_leaves_and_then_its_values, setup, teardown) {
+    struct sequence_fixture *f = *state;
+    for (int i = 0; i < 20; i++) {
+        memset(seen.kinds, 0, sizeof(seen.kinds));
+        assert_int_equal(put_chunks(f, 1, CHUNK_STORED_MAX), 0);
+        assert_string_equal(seen.kinds, "tvt");
+    }
 }
 
 TEST(small_commits_return_to_reusing_pages, setup, teardown) {
