@@ -57,6 +57,7 @@ void chunks_free(struct chunks *c) {
     store_chunk_release(c);
     serve_chunk_release(c);
     serve_get_release(c);
+    forwarding_release(c);
     chunk_write_release(c);
     sources_release(c);
     shard_write_release(c);

@@ -8,6 +8,12 @@ struct chunks;
 
 /* Returns a node to which this one is sending a chunk that other replicas may fetch from there, or 0. */
 uint32_t chunks_busy_source(const struct chunks *c);
+struct chunks_forwarding {
+    uint32_t in_memory; /* chunks that wait for other replicas to fetch them */
+    uint64_t kept;      /* all chunks that did so since the start */
+    uint64_t served;    /* fetches that needed no disk */
+};
+struct chunks_forwarding chunks_forwarding(const struct chunks *c);
 /* Returns the number of chunks that repair is fetching or storing. */
 uint32_t chunks_running_pulls(const struct chunks *c);
 

@@ -12,6 +12,7 @@
 #include "crypto/errors.h"
 #include "node/base/blob.h"
 #include "node/chunks/chunks.h"
+#include "node/chunks/forwarding_internal.h"
 #include "node/chunks/hashing_internal.h"
 #include "node/chunks/runs_internal.h"
 
@@ -74,6 +75,7 @@ struct chunks {
     TAILQ_HEAD(, confirmation) confirmations;
     TAILQ_HEAD(, lost_listing) lost_listings;
     LIST_HEAD(, reclaim) reclaims;
+    struct forwarding forwarding;
     struct hashing *hashing;
     struct repair *repair;
     struct swaps *swaps;

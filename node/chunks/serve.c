@@ -10,6 +10,7 @@
 
 #define CHUNKS_WAITING_MAX (64 * 1024 * 1024) /* bytes held for references that have not arrived */
 #define ANNOUNCED_MS 4000                     /* for which repair waits after an announcement */
+#define STREAM_BATCH_MS 20                    /* for which a chunk of a stream waits for a full batch */
 
 /*
  * An OP_CHUNK_PUT. Its bytes are verified on the pool, and then stored by store_chunk_as. A claim carries no bytes, so
@@ -27,6 +28,7 @@ struct incoming {
     struct version version;
     struct blob *bytes; /* NULL: a claim */
     size_t size;
+    bool is_fetched; /* from a source */
     enum chunk_form form;
     uint8_t k, slot; /* of the shard that also meets a claim */
     uint64_t checksum;
@@ -70,6 +72,9 @@ static void incoming_reply(void *ctx, int status, bool before) {
     if (status == 0 && in->size == 0 && repair_is_corrupt(in->chunks, &in->digest)) {
         status = ERR_NOT_FOUND; /* found corrupt after the claim was verified */
     }
+    if (status == 0 && in->bytes && in->form == CHUNK_WHOLE && !in->is_fetched) {
+        forwarding_keep(in->chunks, in->call->from, &in->digest, in->bytes);
+    }
     buf_init(&body, PEER_BODY_MAX);
     if (status == 0) {
         chunk_stored_encode(&(const struct chunk_stored){.before = before}, &body);
@@ -95,7 +100,9 @@ static void incoming_done(struct disk_op *op, int status) {
                                               .form = in->form,
                                               .bytes = in->bytes,
                                               .wait = true};
-        in->bytes = NULL;
+        if (in->bytes) {
+            (void)blob_ref(in->bytes); /* The store takes over one reference. */
+        }
         store_chunk_as(c, &request, incoming_reply, in);
     }
 }
@@ -108,9 +115,19 @@ static void incoming_hashed(struct hash_job *job, int status) {
     incoming_done(&in->op, status);
 }
 
+static bool is_of_stream(const struct incoming *in) {
+    const struct incoming *other;
+    TAILQ_FOREACH(other, &in->chunks->incoming, link) {
+        if (other != in && memcmp(&other->version, &in->version, sizeof(in->version)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /*
- * A full chunk is probably part of a stream. While the disk is busy it would wait anyway, so its hashing is deferred to
- * fill a batch.
+ * A full chunk is probably followed by more. While the disk is busy it would wait anyway, so its hashing is deferred to
+ * fill a batch. At an idle disk it waits only briefly, and only beside other chunks of its file.
  */
 static void incoming_hash(struct incoming *in) {
     struct chunks *c = in->chunks;
@@ -120,6 +137,9 @@ static void incoming_hash(struct incoming *in) {
             c->deferred_behind_bytes = c->writing_bytes;
         }
         hashing_defer(c->hashing, &in->hash);
+    } else if (in->size == CHUNK_STORED_MAX && is_of_stream(in)) {
+        hashing_defer(c->hashing, &in->hash);
+        hashing_flush_within(c->hashing, STREAM_BATCH_MS);
     } else {
         hashing_submit(c->hashing, &in->hash);
     }
@@ -317,13 +337,14 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
     in->digest = req.digest;
     memcpy(in->version.bytes, req.version, sizeof(in->version.bytes));
     in->size = size_of_put(&req);
+    in->is_fetched = req.source != 0;
     in->form = req.form;
     in->k = req.k;
     in->slot = req.slot;
     in->checksum = req.checksum;
     c->waiting_bytes += in->size;
     TAILQ_INSERT_TAIL(&c->incoming, in, link);
-    if (req.source != 0) {
+    if (in->is_fetched) {
         fetch_request_copy(c, req.source, &in->digest, source_responded, in);
     } else if (in->bytes) {
         incoming_verify(in);

@@ -151,6 +151,10 @@ void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *b
         peers_reply(call, rc, NULL, 0);
         return;
     }
+    if (!o->req.doubt && !o->req.may_wait && forwarding_respond(c, call, &o->req.digest)) {
+        free(o);
+        return;
+    }
     o->op.run = outgoing_run;
     o->op.done = outgoing_done;
     o->chunks = c;

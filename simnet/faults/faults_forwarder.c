@@ -1,4 +1,5 @@
-/* Waits until a writer sends a chunk to a replica that is to pass it on, and then kills or slows that replica. */
+/* Waits until a writer sends a chunk to a replica that is to pass it on, and then kills or slows that replica.
+ * At times it strikes any host instead, such as one that is to fetch the chunk. */
 #include <inttypes.h>
 
 #include "node/chunks/inspect.h"
@@ -64,7 +65,9 @@ static void look_for_forwarder(struct plan_fault *f) {
         fault_step_after(f, look_for_forwarder, LOOK_EVERY_US);
         return;
     }
-    f->host = host;
+    if (prng_below(&f->prng, 3) != 0) {
+        f->host = host;
+    }
     fault_step_after(f, strike_forwarder, 1 + prng_below(&f->prng, STRIKE_WITHIN_US));
 }
 

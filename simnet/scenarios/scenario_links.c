@@ -221,3 +221,79 @@ void scenario_slow_forwarder(struct script *s) {
     }
     fixture_end(d);
 }
+
+/* ---- forwarding from memory ---- */
+
+#define KEPT_MS 1000
+
+static struct chunks_forwarding forwarding_at(struct sim_fixture *d, uint32_t host) {
+    if (!sim_host_up(fixture_host(d, host))) {
+        return (struct chunks_forwarding){0};
+    }
+    return chunks_forwarding(node_chunks(swarm_node(&d->stage.swarm, host)->node));
+}
+
+static struct chunks_forwarding forwarding_of_all(struct sim_fixture *d) {
+    struct chunks_forwarding all = {0};
+    for (uint32_t host = 1; host <= d->stage.swarm.count && !d->script->failed; host++) {
+        const struct chunks_forwarding own = forwarding_at(d, host);
+        all.in_memory += own.in_memory;
+        all.kept += own.kept;
+        all.served += own.served;
+    }
+    return all;
+}
+
+/* Node 1 writes, and is a replica of every arc. */
+static void expect_from_memory(struct script *s, struct fixture_options options, uint64_t fetches) {
+    const uint64_t chunks = fetches > 0 ? FILE_SIZE / CHUNK_PLAIN_MAX : 0;
+    options.replicas = options.nodes;
+    struct sim_fixture *d = room_new(s, options);
+    script_expect(s, fixture_put(d, 1, "file", FILE_SIZE) == 0, "a put fails");
+    fixture_run_for(d, KEPT_MS / 2);
+    const struct chunks_forwarding all = forwarding_of_all(d);
+    script_expect(s, all.kept == chunks && all.served == fetches * chunks && all.in_memory == 0,
+                  "%" PRIu32 " nodes keep %" PRIu64 " chunks for %" PRIu64 " fetches, and %" PRIu32 " for none",
+                  options.nodes, all.kept, all.served, all.in_memory);
+    fixture_end(d);
+}
+
+static bool keeps_chunk(const void *node) {
+    return chunks_forwarding(node_chunks(node)).in_memory > 0;
+}
+
+/* Node 2 keeps a chunk for node 3 when the victim is struck. */
+static void strike_while_kept(struct sim_fixture *d, uint32_t victim, bool dies, const char *name) {
+    struct script *s = d->script;
+    const struct fixture_call *put = fixture_send(d, 1, USER_PUT, name, FILE_SIZE, CLIENT_ANY);
+    script_require(s, fixture_run_until(d, RESPONSE_MS, keeps_chunk, swarm_node(&d->stage.swarm, 2)->node),
+                   "a forwarder keeps a chunk");
+    if (dies) {
+        fixture_crash(d, victim, SIM_CRASH_POWER);
+    } else {
+        fixture_pause_one(d, victim, 3 * KEPT_MS);
+    }
+    if (victim == 3) {
+        fixture_run_for(d, KEPT_MS / 2);
+        script_require(s, forwarding_of_all(d).in_memory > 0, "a chunk waits for its fetch");
+    }
+    script_expect(s, fixture_wait_response(d, put, RESPONSE_MS) && put->result.status == 0, "%s: a put fails", name);
+    fixture_run_for(d, 5 * KEPT_MS);
+    script_expect(s, forwarding_of_all(d).in_memory == 0, "%s: a chunk stays in memory", name);
+    fixture_start(d, victim);
+    fixture_run_for(d, 2 * SETTLE_MS);
+}
+
+void scenario_forward_memory(struct script *s) {
+    const uint32_t first = feature_version(FEATURE_FORWARDING);
+    expect_from_memory(s, (struct fixture_options){.nodes = 3}, 1);
+    expect_from_memory(s, (struct fixture_options){.nodes = 5, .protocol_cap = first}, 3);
+    expect_from_memory(s, (struct fixture_options){.nodes = 3, .protocol_cap = first - 1}, 0);
+    expect_from_memory(s, (struct fixture_options){.nodes = 3, .witnesses = 1u << 3}, 0);
+
+    struct sim_fixture *d = room_new(s, (struct fixture_options){.nodes = 3});
+    strike_while_kept(d, 3, false, "slow-fetcher");
+    strike_while_kept(d, 3, true, "dead-fetcher");
+    strike_while_kept(d, 2, true, "dead-forwarder");
+    fixture_end(d);
+}
