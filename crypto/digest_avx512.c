@@ -12,5 +12,5 @@ static bool supported(void) {
     return CPU_HAS(AVX512F, "avx512f");
 }
 
-const struct digest_kernel digest_kernel_avx512 = {"avx512", LANES, compress, supported, &digest_kernel_avx2};
+const struct digest_kernel digest_kernel_avx512 = {"avx512", LANES, compress, supported, &digest_kernel_avx512vl};
 #endif

@@ -30,12 +30,12 @@ struct digest_kernel {
     /* Compresses `count` blocks in every lane and updates only l->state. NULL if libsodium hashes each input. */
     void (*compress)(struct digest_lanes *l, size_t count);
     bool (*supported)(void);              /* whether this processor can run it */
-    const struct digest_kernel *narrower; /* used for fewer inputs, and when this kernel is unusable */
+    const struct digest_kernel *narrower; /* used if it has fewer lanes that suffice, or if this kernel is unusable */
 };
 
 extern const struct digest_kernel digest_kernel_libsodium;
 #ifdef __x86_64__
-extern const struct digest_kernel digest_kernel_avx2, digest_kernel_avx512;
+extern const struct digest_kernel digest_kernel_avx2, digest_kernel_avx512vl, digest_kernel_avx512;
 #define DIGEST_KERNEL_WIDEST (&digest_kernel_avx512)
 #else
 #define DIGEST_KERNEL_WIDEST (&digest_kernel_libsodium)

@@ -109,7 +109,7 @@ void digest_in_lanes(const struct digest_kernel *k, const struct digest_input *i
  * how many it hashed. */
 static size_t digest_group(const struct digest_kernel *k, const struct digest_input *inputs, const size_t *order,
                            size_t count, struct digest *out) {
-    while (k->compress && k->narrower->compress && count <= k->narrower->lanes) {
+    while (k->compress && k->narrower->compress && count <= k->narrower->lanes && k->narrower->lanes < k->lanes) {
         k = k->narrower;
     }
     count = MIN(count, k->lanes);

@@ -124,6 +124,10 @@ TEST(avx2_equals_libsodium) {
     check_kernel(&digest_kernel_avx2);
 }
 
+TEST(avx512vl_equals_libsodium) {
+    check_kernel(&digest_kernel_avx512vl);
+}
+
 TEST(avx512_equals_libsodium) {
     check_kernel(&digest_kernel_avx512);
 }
