@@ -58,6 +58,7 @@ def parse_options() -> argparse.Namespace:
     add("--seconds", type=int, default=3, help="run each stream of requests for this long (default 3)")
     add("--build", type=absolute, default=TOP / "build/release", help="use this build (default build/release)")
     add("--baseline", type=absolute, help="use this program for old and old-coded; adds old to writes and backup")
+    add("--older", type=absolute, help="use this program for older, a second baseline")
     add("--peers", type=absolute, help="find the peers' programs in this directory, or else in PATH")
     add("--dir", type=absolute, default=Path("/var/tmp"), help="store the data on this disk (default /var/tmp)")
     add("--spread", action="store_true", help="print the lowest and the highest figure beside each median")
@@ -100,9 +101,10 @@ def list_turns(options: argparse.Namespace) -> Iterator[tuple[str, list[str]]]:
 
 def find_program(options: argparse.Namespace, name: str) -> Path:
     program = SYSTEMS[name].program
-    if program == "baseline" and not options.baseline:
-        raise Failure(f"the system {name} needs --baseline")
-    wanted = {"shoal": options.build / "shoal", "baseline": options.baseline}.get(program, program)
+    builds = {"shoal": options.build / "shoal", "baseline": options.baseline, "older": options.older}
+    wanted = builds.get(program, program)
+    if not wanted:
+        raise Failure(f"the system {name} needs --{program}")
     found = shutil.which(str(wanted), path=options.peers) or shutil.which(str(wanted))
     if not found:
         raise Failure(f"cannot find the program {wanted}; see --help, or leave {name} out of --systems")

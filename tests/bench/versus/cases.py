@@ -285,7 +285,7 @@ def exposure_cases() -> dict[str, Case]:
     return cases
 
 
-COPIES = ("shoal", "old")
+COPIES = ("shoal", "old", "older")
 SHOALS = (*COPIES, "coded", "old-coded", "zstd")
 STORES = (*SHOALS, "minio", "garage", "seaweedfs")
 SMALL, LARGE = Setup("small"), Setup("large")

@@ -84,6 +84,11 @@ LIMITS = [
 
 TARGETS = {
     "Regression": LIMITS,
+    "Large puts": [  # with release 0.5.0 as the older baseline
+        Target("native", "Put, CPU s/GiB", "shoal", "<=", 1.05, "older"),
+        Target("native", "Put, busiest thread s/GiB", "shoal", "<=", 1.15, "older"),
+        Target("tls", "Put, s/GiB", "coded", "<", 1, "minio"),
+    ],
     "Age": age_targets("removals") + age_targets("turnover"),
     "Hard disks": [
         Target("disk", "Put, MB for a busy second", "shoal", ">=", 100),

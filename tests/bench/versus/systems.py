@@ -495,7 +495,7 @@ class Etcd(System):
 class Contender:
     title: str
     kind: type[System]
-    program: str  # in PATH, or else "shoal" for this build, or "baseline"
+    program: str  # in PATH, or else "shoal" for this build, or the option "baseline" or "older"
 
 
 SYSTEMS = {
@@ -507,6 +507,7 @@ SYSTEMS = {
     "encrypted": Contender("Shoal, encrypted", EncryptedShoal, "shoal"),
     "old": Contender("Baseline", Shoal, "baseline"),
     "old-coded": Contender("Baseline, coded", CodedShoal, "baseline"),
+    "older": Contender("Older baseline", Shoal, "older"),
     "rsync": Contender("rsync", Rsync, "rsync"),
     "garage": Contender("Garage", Garage, "garage"),
     "seaweedfs": Contender("SeaweedFS", Seaweed, "weed"),
