@@ -1,11 +1,8 @@
 # Runs the tests of tests/etcd against 'shoal etcd'. Source lib.sh first.
 #
-# Tools are built or installed into $SHOAL_ETCD_TOOLS, by default etcd-tools beside the build directory.
 # Gateway N is known to lib.sh as the node gN.
 # shellcheck shell=dash
 # shellcheck disable=SC2154 # lib.sh sets $e2e and $work
-etcd_tools=${SHOAL_ETCD_TOOLS:-$(realpath -m "$TOOLS/../etcd-tools")}
-mkdir -p "$etcd_tools"
 seed=${SEED:-$(sh "$e2e/../sample.sh" number etcd)}
 inside= # the command that enters the network namespace of the gateways and their clients
 
@@ -26,14 +23,6 @@ build_go_tests() {
 build_go_tool() {
     need_go
     module_go build -o "$work/$1" "$2" || fail "$2 does not compile"
-}
-
-# need_conda NAME=VERSION: adds the programs of a package from conda-forge to $PATH.
-need_conda() {
-    local prefix="$etcd_tools/${1%=*}-${1#*=}"
-    [ -d "$prefix/bin" ] || flock "$etcd_tools/lock" micromamba create -q -y -p "$prefix" -c conda-forge "$1" >"$work/install" 2>&1 ||
-        skip "$1 cannot be installed from conda-forge: $(tail -n 1 "$work/install")"
-    PATH=$prefix/bin:$PATH
 }
 
 go_tests() { # PATTERN [FLAG...]

@@ -19,6 +19,7 @@ export TSAN_OPTIONS="${TSAN_OPTIONS:-}:exitcode=99" LSAN_OPTIONS="${LSAN_OPTIONS
 SHOAL=${SHOAL:?the program to test}
 command -v jq >/dev/null 2>&1 || { echo 'FAIL  jq is not installed'; exit 1; }
 TOOLS=${TOOLS:-$(dirname "$SHOAL")}
+downloads=$(realpath -m "$TOOLS/../downloads") # installed programs, which all builds share
 e2e=$(cd "$(dirname "$0")" && pwd)
 patience=1
 [ -z "${SANITIZE:-}" ] || patience=6
@@ -144,6 +145,15 @@ unpack_program() {
     (cd "$work" && apt-get download -q "$1") && mkdir -p "$TOOLS/unpacked" &&
         dpkg-deb --fsys-tarfile "$work/$1"_*.deb | tar -x -C "$TOOLS/unpacked" ".$2"
 } >"$work/install" 2>&1
+
+# need_conda NAME=VERSION: adds the programs of a package from conda-forge to $PATH; or the test is skipped.
+need_conda() {
+    local prefix="$downloads/${1%=*}-${1#*=}"
+    mkdir -p "$downloads"
+    [ -d "$prefix/bin" ] || flock "$downloads/lock" micromamba create -q -y -p "$prefix" -c conda-forge "$1" >"$work/install" 2>&1 ||
+        skip "$1 cannot be installed from conda-forge: $(tail -n 1 "$work/install")"
+    PATH=$prefix/bin:$PATH
+}
 
 # own_network NAME: there is a network namespace of that name, for at_end to take away; or the test is skipped.
 own_network() {

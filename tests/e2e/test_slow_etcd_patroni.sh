@@ -9,7 +9,7 @@
 . "$e2e/etcd_faults.sh"
 # shellcheck source=tests/e2e/small_disks.sh
 . "$e2e/small_disks.sh"
-venv=$etcd_tools/patroni-4.1.5
+venv=$downloads/patroni-4.1.5
 
 at_end() {
     remove_namespaces
