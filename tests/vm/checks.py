@@ -23,7 +23,7 @@ def from_manual(page: str, start: str) -> str:
     """Returns the first command of a page's examples that begins with `start`."""
     text = re.sub(r"^( *)\$ ", r"\1", (TOP / "cli/manual" / page).read_text(), flags=re.MULTILINE)
     blocks = re.findall(r"```(?:sh|console)\n(.*?)```", text, re.DOTALL)
-    commands = re.findall(r"^ *([^\n]*<<END\n.*?\nEND|(?:\\\n|[^\n])+)", "".join(blocks), re.DOTALL | re.MULTILINE)
+    commands = re.findall(r"^ *([^\n]*<<END\n.*?\nEND|(?:[\\|]\n|[^\n])+)", "".join(blocks), re.DOTALL | re.MULTILINE)
     found = [command for command in commands if command.startswith(start)]
     assert found, f"{page} has no example that begins with '{start}'"
     return found[0]

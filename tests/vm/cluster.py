@@ -2,19 +2,21 @@
 
 The control plane and the name server run on the host, which is much faster than an emulated processor."""
 
+import contextlib
 import json
 import os
 import pathlib
 import shlex
 import shutil
 import subprocess
+from collections.abc import Iterator
 from typing import Any
 
 from guest import GUEST_ADDRESS, HOST_ADDRESS, LIMIT_S, Failure, Guest, run, wait_for
 
 SERVER = f"https://{HOST_ADDRESS}:6443"
 PODS, SERVICES = "10.76.0.0/24", "10.75.0.0/24"
-VOLUME_COUNT = 5  # None is used twice.
+VOLUME_COUNT = 11  # None is used twice.
 STEP_LIMIT_S = 3 * LIMIT_S
 CONTROLLER = "--kubeconfig kubeconfig --secure-port 0 --leader-elect=false"
 HOST_PROGRAMS = {
@@ -93,6 +95,7 @@ class Cluster:
         return self
 
     def start(self) -> None:
+        self.guest.boot(slow_clock=True)
         self.folder.mkdir()
         self.write_credentials()
         (self.folder / "Corefile").write_text(COREFILE)
@@ -184,6 +187,15 @@ class Cluster:
         (output,) = wait_for(script, lambda: [self.sh(script)], STEP_LIMIT_S, poll_s=1.5, tolerate=Failure)
         self.guest.set_clock()  # It falls behind, and S3 refuses signatures from another time.
         return output
+
+    @contextlib.contextmanager
+    def namespace(self, name: str) -> Iterator[None]:
+        """The namespace is the current one, and enforces the strictest Pod Security Standard."""
+        self.sh(f"""kubectl create namespace {name}
+            kubectl label namespace {name} pod-security.kubernetes.io/enforce=restricted
+            kubectl config set-context --current --namespace {name}""")
+        yield
+        self.sh(f"kubectl delete namespace {name}")
 
     def get(self, name: str) -> dict[str, Any]:
         return json.loads(self.sh(f"kubectl get --output json {name}"))

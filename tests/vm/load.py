@@ -14,11 +14,12 @@ import botocore.exceptions
 BUCKET = "photos"
 SIZES = [100, 100, 100, 70_000]
 PAUSE_S = 1
+RETRYING = 10  # attempts
 TIMEOUT_S = 300
 S3_ERRORS = (botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError)
 
 
-def s3_client(address: str, key: tuple[str, str], attempts: int = 1) -> Any:
+def s3_client(address: str, key: tuple[str, ...], attempts: int = 1) -> Any:
     timeouts = {"connect_timeout": TIMEOUT_S, "read_timeout": TIMEOUT_S}
     config = botocore.config.Config(retries={"total_max_attempts": attempts}, proxies={}, **timeouts)
     return boto3.client("s3", "us-east-1", endpoint_url=f"http://{address}:3900", aws_access_key_id=key[0],
@@ -32,7 +33,7 @@ def read(s3: Any, name: str) -> bytes:
 class Load:
     """One client keeps its connection, and the other opens a new one for each file. Each stores a file and reads it."""
 
-    def __init__(self, address: str, key: tuple[str, str], attempts: int = 1) -> None:
+    def __init__(self, address: str, key: tuple[str, ...], attempts: int = 1) -> None:
         self.clients = {name: s3_client(address, key, attempts) for name in ["keeping", "closing"]}
         self.files: dict[str, bytes] = {}
         self.failures: list[str] = []
@@ -48,9 +49,6 @@ class Load:
             worker.result()
         assert not self.failures, "\n".join(self.failures)
         assert self.files
-
-    def __str__(self) -> str:
-        return f"the load has stored {len(self.files)} files"
 
     def work(self, client: str) -> None:
         s3 = self.clients[client]
