@@ -19,8 +19,8 @@ def curl(url: str, *options: str, body: bytes | None = None) -> bytes | None:
     return result.stdout if result.returncode == 0 else None
 
 
-def s3(container: Container, name: str, key: str, body: bytes | None = None) -> bytes | None:
-    options = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", key]
+def s3(container: Container, name: str, body: bytes | None = None) -> bytes | None:
+    options = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{specs.ACCESS_KEY}:{specs.SECRET_KEY}"]
     options += ["--header", f"x-amz-content-sha256: {hashlib.sha256(body or b'').hexdigest()}"]
     options += ["--request", "PUT", "--data-binary", "@-"] if body else []
     return curl(f"http://{container.address}:3900/{specs.BUCKET}/{name}", *options, body=body)
@@ -35,14 +35,10 @@ class Deployment:
     """The containers of one swarm, and the files that they have acknowledged."""
 
     def __init__(self, image: Image, network: Network, folder: pathlib.Path, members: list[Spec]) -> None:
-        self.image, self.network, self.folder = image, network, folder
-        self.containers = [self.create(spec) for spec in members]
+        self.folder = folder
+        self.containers = [Container(image, network, spec, folder / spec.hostname) for spec in members]
         self.files: dict[str, bytes] = {}
         self.swarm_id = ""
-        self.key = f"{specs.ACCESS_KEY}:{specs.SECRET_KEY}"
-
-    def create(self, spec: Spec) -> Container:
-        return Container(self.image, self.network, spec, self.folder / spec.hostname)
 
     def healthy_swarm(self, container: Container) -> str | None:
         result = container.exec("shoal", "status", "--json", "--all")
@@ -62,10 +58,10 @@ class Deployment:
             assert swarm_id == self.swarm_id, f"{what}: {c.spec.hostname} is in another swarm"
         for c, size in zip(self.containers, itertools.cycle([1_500_000, 100, 70_000])):
             name, body = f"file-{len(self.files)}", os.urandom(size)
-            assert s3(c, name, self.key, body) is not None, f"{what}: {c.spec.hostname} stores no file"
+            assert s3(c, name, body) is not None, f"{what}: {c.spec.hostname} stores no file"
             self.files[name] = body
         for c, (name, body) in itertools.product(self.containers, self.files.items()):
-            assert s3(c, name, self.key) == body, f"{what}: {c.spec.hostname} does not return {name}"
+            assert s3(c, name) == body, f"{what}: {c.spec.hostname} does not return {name}"
         print(f"ok    {self.folder.name}: {what}; {len(self.files)} files", flush=True)
 
     def start(self, order: tuple[int, ...] | None = None) -> None:

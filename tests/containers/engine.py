@@ -101,11 +101,10 @@ class Spec:
     hostname: str
     dns_names: list[str]
     env: dict[str, str]
-    volume_path: str  # may be empty
+    volume_path: str
     user: str  # UID:GID
     fs_group: int
     command: list[str] = dataclasses.field(default_factory=list)  # the default is the image's
-    scratch: list[str] = dataclasses.field(default_factory=list)  # empty, writable directories
     files: dict[str, bytes] = dataclasses.field(default_factory=dict)  # by path
     resolver: str = ""
     probes: dict[str, str] = dataclasses.field(default_factory=dict)  # "PORT/PATH" by kind
@@ -129,26 +128,19 @@ class Container:
         run("chmod", "-R", "ug+rwX", self.volume)
         run("find", self.volume, "-type", "d", "-exec", "chmod", "g+s", "{}", "+")
 
-    def lose_volume(self) -> None:
-        shutil.rmtree(self.volume)
-
-    def write_files(self, files: dict[str, bytes]) -> None:
-        """A running container sees the new content."""
-        for path, content in files.items():
-            target, draft = self.folder / f"files{path}", self.folder / "draft"
+    def write_files(self) -> None:
+        for path, content in self.spec.files.items():
+            target = self.folder / f"files{path}"
             target.parent.mkdir(parents=True, exist_ok=True)
-            draft.write_bytes(content)
-            os.chown(draft, 0, self.spec.fs_group)
-            draft.chmod(0o440)
-            draft.replace(target)
+            target.write_bytes(content)
+            os.chown(target, 0, self.spec.fs_group)
+            target.chmod(0o440)
 
     def prepare_mounts(self) -> dict[str, pathlib.Path]:
-        shutil.rmtree(self.folder / "files", ignore_errors=True)
-        self.write_files(self.spec.files)
+        self.write_files()
+        self.prepare_volume()
         mounts = {path: self.folder / f"files{path}" for path in map(os.path.dirname, self.spec.files)}
-        if self.spec.volume_path:
-            self.prepare_volume()
-            mounts[self.spec.volume_path] = self.volume
+        mounts[self.spec.volume_path] = self.volume
         for path in mounts:
             (self.image.root / path[1:]).mkdir(exist_ok=True)
         (self.folder / "resolv.conf").write_text(f"nameserver {BRIDGE_ADDRESS}\n{self.spec.resolver}\n")
@@ -170,7 +162,6 @@ class Container:
             f"mount -t proc proc {root}/proc",
             f"mount -t tmpfs none {root}/dev",
             f"cp -a /dev/null /dev/random /dev/urandom {root}/dev",
-            *(f"mount -t tmpfs none {root}{path}" for path in self.spec.scratch),
             *(f"mount --bind {source} {root}{path}" for path, source in self.prepare_mounts().items()),
             "exec " + shlex.join(self.as_user(command)),
         ]
@@ -189,10 +180,6 @@ class Container:
         os.kill(self.pid, signal_number)
         status = self.process.wait(LIMIT_S)
         assert status == 0 or signal_number == signal.SIGKILL, f"{self.spec.hostname}: exit status {status}"
-        self.release()
-
-    def release(self) -> None:
-        """Frees the address of a container that has exited."""
         self.process = None
         self.network.detach(self.address)
 

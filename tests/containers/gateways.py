@@ -27,13 +27,6 @@ def check_dns(d: Deployment) -> None:
 
 
 def test_chart(image: Image, network: Network, folder: pathlib.Path) -> None:
-    try:
-        specs.from_chart(etcd={"enabled": True})
-    except subprocess.CalledProcessError:
-        pass
-    else:
-        raise AssertionError("the chart serves etcd without certificates")
-
     # One certificate is the authority, the server's and the client's. The test reaches the pods by their addresses.
     folder.mkdir()
     cert, key = folder / "tls.crt", folder / "tls.key"

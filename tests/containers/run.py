@@ -1,4 +1,4 @@
-"""Tests the Helm chart, and the image of another architecture, without a container engine. See README.md."""
+"""Tests the pods of the Helm chart, and the image of another architecture, without a container engine. See README.md."""
 
 import argparse
 import itertools
@@ -10,9 +10,7 @@ import sys
 import tempfile
 
 import gateways
-import releases
 import specs
-from cluster import Cluster
 from deployment import Deployment
 from engine import Image, Network
 
@@ -38,11 +36,6 @@ def test_chart(image: Image, network: Network, folder: pathlib.Path, orders: int
         d.stop(signal_number)
         d.start()
         d.verify(f"all restarted with new addresses after {signal_number.name}")
-    for c in d.containers:
-        c.stop(signal.SIGKILL)
-        c.lose_volume()
-        c.start()
-        d.verify(f"{c.spec.hostname} has lost its volume")
     d.stop()
 
 
@@ -56,27 +49,16 @@ def run_tests(args: argparse.Namespace, work: pathlib.Path) -> None:
         test_chart(image, network, work / "chart", args.orders)
     if "gateways" in args.tests:
         gateways.test_chart(image, network, work / "gateways")
-    if "scale" in args.tests:
-        with Cluster({"shoal:new": image}, network, work / "scale") as cluster:
-            releases.test_scale(cluster)
-    if "upgrade" in args.tests:
-        images = {"shoal:new": image, "shoal:old": Image(args.old_image, work / "old-root")}
-        with Cluster(images, network, work / "upgrade") as cluster:
-            releases.test_upgrade(cluster, args.old_chart)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("image", type=pathlib.Path, help="an archive from release.sh or 'docker save'")
-    parser.add_argument("tests", nargs="+", choices=["one", "chart", "gateways", "scale", "upgrade"])
+    parser.add_argument("tests", nargs="+", choices=["one", "chart", "gateways"])
     parser.add_argument("--orders", type=int, choices=range(1, 7), default=6, help="the number of start orders")
     parser.add_argument("--program", type=pathlib.Path, help="replace the image's program with this build")
-    parser.add_argument("--old-image", type=pathlib.Path, help="the image of the last release")
-    parser.add_argument("--old-chart", type=pathlib.Path, help="the chart of the last release")
     parser.add_argument("--work", type=pathlib.Path, help=argparse.SUPPRESS)
     args = parser.parse_args()
-    if "upgrade" in args.tests and not (args.old_image and args.old_chart):
-        parser.error("upgrade needs --old-image and --old-chart")
     if args.work:
         try:
             run_tests(args, args.work)

@@ -26,36 +26,27 @@ def from_image(image: Image) -> Spec:
     )
 
 
-def by_kind_and_name(items: list[dict]) -> dict[tuple[str, str], dict]:
-    return {(item["kind"], item["metadata"]["name"]): item for item in items}
-
-
 def files_of(volume: dict, objects: dict[tuple[str, str], dict]) -> dict[str, bytes]:
     if "secret" in volume:
         data = objects["Secret", volume["secret"]["secretName"]]["data"]
         return {name: base64.b64decode(text) for name, text in data.items()}
-    if "configMap" in volume:
-        return {name: text.encode() for name, text in objects["ConfigMap", volume["configMap"]["name"]]["data"].items()}
-    return {}
+    return {name: text.encode() for name, text in objects["ConfigMap", volume["configMap"]["name"]]["data"].items()}
 
 
-def from_pod(name: str, pod: dict, objects: dict[tuple[str, str], dict]) -> Spec:
+def from_pod(name: str, stateful_set: dict, objects: dict[tuple[str, str], dict]) -> Spec:
+    pod = stateful_set["template"]["spec"]
     (container,) = pod["containers"]
-    ports = {port["name"]: port["containerPort"] for port in container.get("ports", [])}
-    volumes = {volume["name"]: volume for volume in pod.get("volumes", [])}
-    mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in container.get("volumeMounts", [])}
+    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+    paths = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
+    mounts = {paths[volume["name"]]: volume for volume in pod["volumes"]}
     probes = {key.removesuffix("Probe"): value["httpGet"] for key, value in container.items() if key.endswith("Probe")}
-    security, dns_name = pod["securityContext"], name
-    if "subdomain" in pod:
-        assert objects["Service", pod["subdomain"]]["spec"]["publishNotReadyAddresses"]
-        dns_name = f"{name}.{pod['subdomain']}.{NAMESPACE}.svc.cluster.local"
+    security = pod["securityContext"]
     return Spec(
         hostname=name,
-        dns_names=[dns_name],
+        dns_names=[f"{name}.{stateful_set['serviceName']}.{NAMESPACE}.svc.cluster.local"],
         env={e["name"]: f"machine-of-{name}" if "valueFrom" in e else e.get("value", "") for e in container["env"]},
-        command=["shoal", *container["args"]] if "args" in container else container.get("command", []),
-        volume_path=next((path for path, volume in mounts.items() if "persistentVolumeClaim" in volume), ""),
-        scratch=[path for path, volume in mounts.items() if "emptyDir" in volume],
+        command=container["command"],
+        volume_path=paths["data"],
         user=f"{security['runAsUser']}:{security['runAsGroup']}",
         fs_group=security["fsGroup"],
         files={f"{path}/{key}": data for path in mounts for key, data in files_of(mounts[path], objects).items()},
@@ -72,8 +63,6 @@ def from_chart(*secrets: dict, **settings: dict) -> list[Spec]:
         **settings,
     }
     text = run("helm", "template", "shoal", PACKAGING / "helm", "-n", NAMESPACE, "-f", "-", input=json.dumps(values))
-    objects = by_kind_and_name([*yaml.safe_load_all(text), *secrets])
+    objects = {(item["kind"], item["metadata"]["name"]): item for item in [*yaml.safe_load_all(text), *secrets]}
     stateful_set = objects["StatefulSet", "shoal"]["spec"]
-    pod = stateful_set["template"]["spec"] | {"subdomain": stateful_set["serviceName"]}
-    pod["volumes"].append({"name": "data", "persistentVolumeClaim": {}})
-    return [from_pod(f"shoal-{i}", pod, objects) for i in range(stateful_set["replicas"])]
+    return [from_pod(f"shoal-{i}", stateful_set, objects) for i in range(stateful_set["replicas"])]
