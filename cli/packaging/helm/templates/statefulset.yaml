@@ -40,7 +40,8 @@ spec:
   replicas: {{ int .Values.replicas }}
   # No pod is ready before all of them have founded the swarm.
   podManagementPolicy: Parallel
-  # A restarted node catches up before a rolling update stops the next one.
+  # A restarted node has time to catch up before a rolling update stops the next one. Kubernetes 1.34 ignores this for
+  # parallel pods, and waits only for readiness.
   minReadySeconds: 15
   selector:
     matchLabels: {{- include "shoal.labels" . | nindent 6 }}
