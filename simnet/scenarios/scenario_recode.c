@@ -282,10 +282,13 @@ void scenario_recode_paused(struct script *s) {
     fixture_end(r.sim_fixture);
 }
 
+/* The capacities would even allow full copies. */
 void scenario_recode_paused_follower(struct script *s) {
     struct recoded_swarm r;
     uint32_t host = 1;
     fill_swarm(s, (struct fixture_options){.nodes = 6, .bits = 1, .replicas = 6}, FILES, &r);
+    set_capacities(&r, 2 * CAPACITY);
+    fixture_run_for(r.sim_fixture, 3000);
     while (host == fixture_leader(r.sim_fixture, 1) || host == fixture_leader(r.sim_fixture, 2)) {
         host++;
     }

@@ -228,7 +228,11 @@ static uint64_t space_of(const struct groups *g, uint32_t node) {
     if (!ping || !peers_alive(g->params.peers, node)) {
         return UINT64_MAX;
     }
-    return space_below_limit(member, ping->used, ping->disk);
+    const uint64_t allowed_bytes = space_below_limit(member, ping->used, ping->disk);
+    if (ping->usable_bytes == 0) {
+        return allowed_bytes; /* An older node does not report them. */
+    }
+    return MIN(allowed_bytes, ping->usable_bytes);
 }
 
 /* Such a node needs no full copies, and its full disk may be the reason why it leaves. */

@@ -162,17 +162,22 @@ static void consider_node(const struct groups *g, uint32_t node, uint64_t needed
     out->space_bytes = MIN(out->space_bytes, space_bytes);
 }
 
+/* A disk is full as soon as the largest chunk does not fit. A voter whose shards shrink may be nearly full. */
+static uint64_t with_margin(uint64_t voter_bytes) {
+    return voter_bytes > 0 ? voter_bytes + CHUNK_STORED_MAX : 0;
+}
+
 static struct recoding_outlook outlook_of(const struct groups *g, uint32_t group, const struct route *voters,
                                           const struct recoding_need *need) {
     struct recoding_outlook outlook = {.is_reachable = true, .space_bytes = UINT64_MAX};
     for (uint8_t i = 0; i < voters->count; i++) {
-        consider_node(g, voters->nodes[i], need->voter_bytes, &outlook);
+        consider_node(g, voters->nodes[i], with_margin(need->voter_bytes), &outlook);
     }
     const uint32_t *nodes = NULL;
     const unsigned count = groups_placed(g, group, &nodes);
     for (unsigned i = 0; i < count && voters->count < count; i++) {
         if (!route_has_node(voters, nodes[i])) {
-            consider_node(g, nodes[i], need->arriving_bytes + CHUNK_STORED_MAX, &outlook); /* Repair needs that. */
+            consider_node(g, nodes[i], need->arriving_bytes + CHUNK_STORED_MAX, &outlook);
         }
     }
     return outlook;
