@@ -17,6 +17,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
+#include "node/store/file_read_internal.h"
 #include "node/store/repair/originals.h"
 #include "node/store/store.h"
 #include "node/store/tables/lmdb_env_internal.h"
@@ -133,7 +134,7 @@ static void read_file(struct world *w) {
     }
     w->whole = malloc(w->size);
     assert_non_null(w->whole);
-    assert_int_equal(pread(fd, w->whole, w->size, 0), w->size);
+    assert_true(file_read(fd, w->whole, w->size, 0));
     close(fd);
 }
 
