@@ -34,13 +34,16 @@ class Service:
 Load = Callable[[Shoal], contextlib.AbstractContextManager[Service]]
 
 
-def fill(system: Shoal, node_mib: int) -> int:
-    """Returns the bytes of one node."""
+def fill(system: Shoal, node_mib: int) -> None:
     file = disks.new_file(system, "exposed", node_mib * MIB * system.setup.nodes // REPLICAS)
     system.put_file(file)
     file.unlink()
     disks.settled_counts(system)
-    return node_mib * MIB
+
+
+def stored_mb(system: Shoal) -> float:
+    """Returns the size of the last node's chunks."""
+    return meter.disk_bytes(system.swarm.data(system.setup.nodes) / "chunks") / 1e6
 
 
 def remove_last(system: Shoal) -> float:
@@ -167,8 +170,9 @@ def upload(system: Shoal) -> Iterator[Service]:
 
 def beside(system: Shoal, plan: Plan, node_mib: int, loads: dict[str, tuple[Load, str]]) -> Rows:
     """`loads` has the unit of each. A rate counts the lost bytes, over the time from the removal to the last copy."""
-    lost_mb = fill(system, plan.scaled(node_mib)) / 1e6
+    fill(system, plan.scaled(node_mib))
     evict_chunks(system)
+    lost_mb = stored_mb(system)
     began_s = remove_last(system)
     yield "Idle: rebuild, MB/s", lost_mb / (await_copies(system) - began_s)
 
@@ -178,12 +182,14 @@ def beside(system: Shoal, plan: Plan, node_mib: int, loads: dict[str, tuple[Load
         disks.settled_counts(system)  # The survivors delete the copies that they have passed on.
         with load(system) as alone:
             time.sleep(ALONE_S)
-        lost_mb = meter.disk_bytes(system.swarm.data(system.setup.nodes) / "chunks") / 1e6
         evict_chunks(system)
         with load(system) as shared:
+            lost_mb = stored_mb(system)
             began_s = remove_last(system)
             yield f"{name}: rebuild, MB/s", lost_mb / (await_copies(system) - began_s)
-        for when, service in ("before it", alone), ("during it", shared):
+        with load(system) as reduced:
+            time.sleep(ALONE_S)
+        for when, service in ("before it", alone), ("during it", shared), ("after it, with three disks", reduced):
             yield f"{name}: {unit} {when}", service.per_second
             if service.p99_ms:
                 yield f"{name}: p99 in ms {when}", service.p99_ms
