@@ -7,14 +7,15 @@
 #define RESTORING_MS 1000   /* The same for the fetches of a rebuild, which come in bursts. */
 #define POLL_MS 20          /* Clients may become idle at any moment. */
 #define MOVE_GAP_MS 50      /* A move costs three entries in the log, and a snapshot. */
+#define OPEN_PARTS 4        /* Work of any length may start in this part of its share. */
 #define SUBSTANTIAL_PARTS 8 /* Waits count as a limit once they fill this part of a period. */
 #define LIMIT_SHOWN_MS (2 * PACE_PERIOD_MS)
 
-/* Work that has started continues, so it takes about a quarter more than these parts. */
+/* A little less than a half and an eighth, because a fetch that has begun continues. */
 static const struct {
-    uint64_t percent; /* of a period in which it may start, and of the period's bytes */
+    uint64_t percent; /* of a period, and of its bytes */
     enum pace_limit limit;
-} shares[] = {[PACE_RESTORE] = {40, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, PACE_LIMIT_REBALANCE_SHARE}};
+} shares[] = {[PACE_RESTORE] = {45, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, PACE_LIMIT_REBALANCE_SHARE}};
 
 void pace_note_clients(struct pace *p, uint64_t now_ms, enum pace_store store, uint64_t bytes) {
     p->used_until_ms[store] = now_ms + LINGER_MS;
@@ -51,13 +52,19 @@ static bool is_contended(const struct pace *p, const struct pace_request *reques
     return request->now_ms < p->used_until_ms[PACE_OF_CHUNKS];
 }
 
+static bool is_in_share(const struct pace_request *request) {
+    const uint64_t share_ms = PACE_PERIOD_MS * shares[request->purpose].percent / 100;
+    const uint64_t elapsed_ms = request->agreed_ms % PACE_PERIOD_MS;
+    return elapsed_ms < share_ms / OPEN_PARTS || elapsed_ms + request->lasts_ms < share_ms;
+}
+
 uint64_t pace_share_wait_ms(struct pace *p, const struct pace_request *request) {
     const uint64_t percent = shares[request->purpose].percent;
     enter_period(p, request->agreed_ms / PACE_PERIOD_MS);
     if (p->has_priority || !is_contended(p, request)) {
         return 0;
     }
-    if (request->agreed_ms % PACE_PERIOD_MS < PACE_PERIOD_MS * percent / 100) {
+    if (is_in_share(request)) {
         return 0;
     }
     if (p->own_bytes < (p->own_bytes + p->client_bytes) * percent / 100) {

@@ -6,11 +6,12 @@
  * leave idle.
  *
  *   period    |◀──────────────── 2 s ────────────────▶|
- *   restore   |███████████████████|                   |     █ work may start beside clients
+ *   restore   |███████████████████|                   |     █ work runs beside clients
  *   rebalance |████|              |                   |
  *
  * The periods follow the swarm's agreed time, so all nodes pause together. A write needs the disks of a majority at
  * once, and a fetch needs two nodes, so independent pauses would serve neither.
+ * On a slow disk, a chunk waits for a large part of a period, so such work must start early enough to end in its part.
  *
  * Clients do not pause in turn, and a stream of theirs takes much of the first part too. Work may therefore also start
  * while it has less than its share of the period's bytes. Rebalancing yields to restoring as it does to clients.
@@ -59,7 +60,8 @@ struct pace {
 struct pace_request {
     uint64_t now_ms, agreed_ms;
     enum pace_purpose purpose;
-    bool delays_logs; /* the work uses the disk of the logs */
+    bool delays_logs;  /* the work uses the disk of the logs */
+    uint64_t lasts_ms; /* as expected; 0 if the work is short */
 };
 
 /* Records that clients are using the store, and the bytes of an operation that has ended. */

@@ -77,8 +77,10 @@ static void pull_over(struct pull *p, int status) {
 }
 
 static void pull_stored(void *ctx, int status, bool before) {
+    struct pull *p = ctx;
     (void)before;
-    pull_over(ctx, status);
+    p->repair->store_ms = clock_now_ms(p->repair->chunks->params.clock) - p->fetched_ms;
+    pull_over(p, status);
 }
 
 static int cut_run(struct txn *t, struct disk_op *op) {
@@ -207,6 +209,7 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct repair_item *it = pull_item(p);
     const struct fetch *fetch = p->fetch;
     p->fetch = NULL;
+    p->fetched_ms = clock_now_ms(p->repair->chunks->params.clock);
     if (status == ERR_NOT_FOUND || status == ERR_CORRUPT) {
         it->supply = SUPPLY_NOWHERE;
     } else if (status) {
@@ -431,7 +434,7 @@ void repair_pull_some(struct repair *r) {
         }
         const enum pace_purpose purpose =
             background_purpose(c->params.groups, it->group, groups_self(c->params.groups));
-        const uint64_t wait_ms = yield_wait_ms(c, PACE_CHUNKS, purpose);
+        const uint64_t wait_ms = yield_wait_ms(c, PACE_CHUNKS, purpose, r->store_ms);
         if (wait_ms > 0) {
             timer_start(c->params.timers, &r->pause, now + wait_ms);
             return;

@@ -112,7 +112,7 @@ static void outgoing_done(struct disk_op *op, int status) {
 /* Starts the read if the pace allows it. Otherwise returns the time after which to try again. */
 static uint64_t try_deferred(struct chunk_reply *o, uint64_t now_ms) {
     struct chunks *c = o->chunks;
-    const uint64_t wait_ms = yield_wait_ms(c, PACE_SUPPLY, o->purpose);
+    const uint64_t wait_ms = yield_wait_ms(c, PACE_SUPPLY, o->purpose, 0);
     if (wait_ms > 0 && now_ms < o->due_ms) {
         return wait_ms;
     }

@@ -231,7 +231,7 @@ static void work(struct swaps *s) {
     const uint64_t now = clock_now_ms(p->clock);
     uint64_t wait_ms = 0;
     if (!TAILQ_EMPTY(&s->queued)) {
-        wait_ms = yield_wait_ms(s->chunks, PACE_CHUNKS, SWAP_PURPOSE);
+        wait_ms = yield_wait_ms(s->chunks, PACE_CHUNKS, SWAP_PURPOSE, 0);
     }
     if (wait_ms > 0) {
         timer_start(p->timers, &s->pause, now + wait_ms);

@@ -11,11 +11,11 @@ static bool has_client_transfers(const struct chunks *c) {
     return writes || c->client_reads > 0;
 }
 
-uint64_t yield_wait_ms(struct chunks *c, enum pace_work work, enum pace_purpose purpose) {
+uint64_t yield_wait_ms(struct chunks *c, enum pace_work work, enum pace_purpose purpose, uint64_t lasts_ms) {
     if (has_client_transfers(c)) {
         yield_note_client(c, 0);
     }
-    const uint64_t share_ms = background_wait_ms(c->params.groups, work, purpose);
+    const uint64_t share_ms = background_wait_ms(c->params.groups, work, purpose, lasts_ms);
     if (share_ms > 0 || work == PACE_SUPPLY) {
         return share_ms;
     }

@@ -118,8 +118,8 @@ static void run_load(const struct filling *f, enum load load, uint32_t lasts_ms)
         if (load == LOAD_WRITES || (load == LOAD_LIGHT && ms % 200 == 0)) {
             write_once(f);
         } else if (load == LOAD_READS) {
-            read_once(f,
-                      1 + ms / STEP_MS % FOUNDERS); /* The requests on one link arrive in bursts between its chunks. */
+            /* The requests on one link arrive in bursts between its chunks. */
+            read_once(f, 1 + ms / STEP_MS % FOUNDERS);
         }
         fixture_run_for(f->fixture, STEP_MS);
     }
@@ -169,7 +169,8 @@ void scenario_rebuild_share(struct script *s) {
 
     for (enum load load = LOAD_WRITES; load <= LOAD_READS; load++) {
         const uint64_t loaded = rate_beside(&f, load);
-        script_expect(s, loaded >= idle * 4 / 10, "a rebuild gets too little beside clients");
+        script_expect(s, loaded >= idle * 4 / 10, "a rebuild gets only %" PRIu64 " of %" PRIu64 " chunks", loaded,
+                      idle);
         script_expect(s, loaded <= idle * 3 / 4, "a rebuild leaves too little to clients");
     }
     expect_limit(&f, PACE_LIMIT_RESTORE_SHARE, "--priority background");
@@ -191,7 +192,8 @@ void scenario_rebalance_share(struct script *s) {
     set_priority(&f, NEWCOMER, CLIENT_PRIORITY_BACKGROUND);
     script_expect(s, a_source_shows_limit(&f), "the status hides that the sources yield");
     run_load(&f, LOAD_NONE, SETTLE_MS); /* The earlier fetches still wait at their sources. */
-    script_expect(s, rate_beside(&f, LOAD_WRITES) >= idle * 8 / 10, "the sources ignore the priority of the new node");
+    const uint64_t favoured = rate_beside(&f, LOAD_WRITES);
+    script_expect(s, favoured >= idle * 8 / 10, "its priority gets %" PRIu64 " of %" PRIu64 " chunks", favoured, idle);
 
     const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = CLIENT_BANDWIDTH_MIN};
     (void)fixture_exchange(f.fixture, NEWCOMER, &limit);

@@ -277,7 +277,7 @@ static enum pace_purpose purpose_of(const struct snapshot_out *s) {
 static void snapshot_next(struct snapshot_out *s) {
     s->acked_ms = now_of(s);
     if (s->yields && s->resume_ms <= s->acked_ms) {
-        s->resume_ms = s->acked_ms + background_wait_ms(s->groups, PACE_SNAPSHOTS, purpose_of(s));
+        s->resume_ms = s->acked_ms + background_wait_ms(s->groups, PACE_SNAPSHOTS, purpose_of(s), 0);
     }
     if (!state_view_review(&s->view)) {
         give_up_later(s);

@@ -13,13 +13,14 @@ struct load {
     enum pace_store store; /* that they use */
     uint64_t client_bytes; /* in each step */
     bool delays_logs;
+    uint64_t lasts_ms;
 };
 
 /* Offers one chunk in each step of a period, and returns the number that may start. */
 static uint64_t run_period(struct load *l, enum pace_purpose purpose) {
     uint64_t started = 0;
     for (int step = 0; step < STEPS; step++, l->now_ms += STEP_MS) {
-        const struct pace_request request = {l->now_ms, l->now_ms, purpose, l->delays_logs};
+        const struct pace_request request = {l->now_ms, l->now_ms, purpose, l->delays_logs, l->lasts_ms};
         if (l->has_clients) {
             pace_note_clients(&l->pace, l->now_ms, l->store, l->client_bytes);
         }
@@ -44,7 +45,7 @@ TEST(beside_clients_each_purpose_gets_its_share) {
     (void)state;
     assert_int_equal(run_period(&l, PACE_REBALANCE), STEPS / 10);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms), PACE_LIMIT_REBALANCE_SHARE);
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 2 / 5);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 45 / 100);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms), PACE_LIMIT_RESTORE_SHARE);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms + 3 * PACE_PERIOD_MS), PACE_LIMIT_NONE);
 }
@@ -54,18 +55,29 @@ TEST(clients_of_another_disk_cost_nothing) {
     (void)state;
     assert_int_equal(run_period(&l, PACE_RESTORE), STEPS);
     l.delays_logs = true;
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 2 / 5);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 45 / 100);
+}
+
+TEST(long_work_starts_early_enough_but_is_never_shut_out) {
+    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .lasts_ms = PACE_PERIOD_MS / 4};
+    (void)state;
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 20 / 100);
+    l.lasts_ms = PACE_PERIOD_MS;
+    assert_in_range(run_period(&l, PACE_RESTORE), STEPS / 10, STEPS / 8);
+    l.has_clients = false;
+    l.now_ms += PACE_PERIOD_MS;
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS);
 }
 
 TEST(a_rebuild_gets_its_share_of_the_bytes_beside_a_stream) {
     struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .client_bytes = MIB};
     (void)state;
-    assert_in_range(run_period(&l, PACE_RESTORE), STEPS * 2 / 3 - 1, STEPS * 2 / 3 + 1);
+    assert_in_range(run_period(&l, PACE_RESTORE), STEPS * 45 / 55 - 1, STEPS * 45 / 55 + 1);
 }
 
 TEST(rebalancing_yields_to_restoring) {
     struct pace p = {0};
-    const struct pace_request late = {PACE_PERIOD_MS / 2, PACE_PERIOD_MS / 2, PACE_REBALANCE, false};
+    const struct pace_request late = {PACE_PERIOD_MS / 2, PACE_PERIOD_MS / 2, PACE_REBALANCE, false, 0};
     (void)state;
     assert_int_equal(pace_share_wait_ms(&p, &late), 0);
     pace_spend(&p, late.now_ms, PACE_SUPPLY, PACE_RESTORE, MIB);
