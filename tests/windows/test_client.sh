@@ -81,7 +81,7 @@ must_remove_partial_file() { # OPERAND... of the next get
 must_remove_partial_file docs/a.bin
 must_remove_partial_file -r docs/
 rm large out/large
-shoal 1 rm big/file big/piped
+shoal 1 rm --now big/file big/piped # or else the backup would copy them
 
 # --- awkward names ---------------------------------------------------------------------------------------------------
 long=$(printf '%0100d/' 1 2 3 4)
