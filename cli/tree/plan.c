@@ -92,9 +92,15 @@ static void pair_entries(struct planner *p) {
     }
 }
 
+/* The swarm can hold a file and a folder of one name, so a directory that both sides have replaces no file. */
+static bool is_replaced(const struct planner *p, const struct tree_entry *file) {
+    const struct tree_entry *other = find_either(p->source, file);
+    return other && !(other->is_directory && other->counterpart);
+}
+
 /* Returns true if the source does not show what is at or below the path of a destination entry. */
 static bool is_hidden_in_source(const struct planner *p, const struct tree_entry *entry) {
-    if (!entry_fits(entry, &entry->volume) && entry->parent->counterpart && !find_either(p->source, entry)) {
+    if (!entry_fits(entry, &entry->volume) && entry->parent->counterpart && !is_replaced(p, entry)) {
         return true;
     }
     for (const struct tree_entry *at = entry; at; at = at->parent) {

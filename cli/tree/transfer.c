@@ -146,7 +146,8 @@ static const char *state_text(const struct tree_entry *entry) {
     case ENTRY_SPECIAL:
         return "not a regular file, directory or symbolic link: left out";
     case ENTRY_UNSUPPORTED:
-        return "the destination cannot hold symbolic links: exclude this one, or restore to another disk";
+        return "the destination cannot hold symbolic links: fetch this one to a disk that can; get and sync can "
+               "exclude it";
     case ENTRY_VANISHED:
         return "removed during the run: left out";
     case ENTRY_NODE:
