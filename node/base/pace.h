@@ -11,7 +11,7 @@
  *
  * The periods follow the swarm's agreed time, so all nodes pause together. A write needs the disks of a majority at
  * once, and a fetch needs two nodes, so independent pauses would serve neither.
- * On a slow disk, a chunk waits for a large part of a period, so such work must start early enough to end in its part.
+ * On a slow disk or link, one chunk takes much of a period, so work must start early enough to end in its part.
  *
  * Clients do not pause in turn, and a stream of theirs takes much of the first part too. Work may therefore also start
  * while it has less than its share of the period's bytes. Rebalancing yields to restoring as it does to clients.

@@ -140,7 +140,7 @@ struct pull {
     struct repair_item *item; /* NULL: idle */
     size_t size;              /* of its bytes, once they are here; else 0 */
     struct fetch *fetch;
-    uint64_t fetched_ms;
+    uint64_t began_ms;
     uint64_t config_index; /* when it began */
     struct version after;  /* the last reference that was read */
     struct name name;      /* of that reference */
@@ -210,7 +210,7 @@ struct repair {
     struct lost_use use;
     uint32_t missing_count; /* items that count as missing, and unverified groups */
     struct timer pause;     /* until the next pull may begin */
-    uint64_t store_ms;      /* for which the last fetched chunk has waited for the disk */
+    uint64_t pull_ms;       /* the duration of the last pull that stored a chunk */
     struct timer review;    /* of the ranks and the paused groups */
     uint32_t paused_count;
     struct repair_rate rate;

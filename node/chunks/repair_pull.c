@@ -79,7 +79,7 @@ static void pull_over(struct pull *p, int status) {
 static void pull_stored(void *ctx, int status, bool before) {
     struct pull *p = ctx;
     (void)before;
-    p->repair->store_ms = clock_now_ms(p->repair->chunks->params.clock) - p->fetched_ms;
+    p->repair->pull_ms = clock_now_ms(p->repair->chunks->params.clock) - p->began_ms;
     pull_over(p, status);
 }
 
@@ -209,7 +209,6 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct repair_item *it = pull_item(p);
     const struct fetch *fetch = p->fetch;
     p->fetch = NULL;
-    p->fetched_ms = clock_now_ms(p->repair->chunks->params.clock);
     if (status == ERR_NOT_FOUND || status == ERR_CORRUPT) {
         it->supply = SUPPLY_NOWHERE;
     } else if (status) {
@@ -364,7 +363,8 @@ static void read_references(struct pull *p) {
 static void pull_begin(struct pull *p, struct repair_item *it, enum pace_purpose purpose) {
     const struct chunks *c = p->repair->chunks;
     CHECK(!p->item && it->state == ITEM_MISSING);
-    pace_spend(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_CHUNKS, purpose, CHUNK_STORED_MAX);
+    p->began_ms = clock_now_ms(c->params.clock);
+    pace_spend(groups_pace(c->params.groups), p->began_ms, PACE_CHUNKS, purpose, CHUNK_STORED_MAX);
     p->size = p->shard_size = 0;
     p->k = 0;
     p->used = false;
@@ -434,7 +434,7 @@ void repair_pull_some(struct repair *r) {
         }
         const enum pace_purpose purpose =
             background_purpose(c->params.groups, it->group, groups_self(c->params.groups));
-        const uint64_t wait_ms = yield_wait_ms(c, PACE_CHUNKS, purpose, r->store_ms);
+        const uint64_t wait_ms = yield_wait_ms(c, PACE_CHUNKS, purpose, r->pull_ms);
         if (wait_ms > 0) {
             timer_start(c->params.timers, &r->pause, now + wait_ms);
             return;
