@@ -35,6 +35,7 @@ struct span_txn {
     struct span_visit target;
     struct buf deletions; /* struct span_entry */
     bool has_puts;
+    bool trusted_index; /* at the beginning */
 };
 
 /* ---- the rows of a chunk in one file ---- */
@@ -441,6 +442,10 @@ static int span_txn_put(struct txn *base, enum txn_table table, struct slice key
     }
 
     TRY(locate(t, digest_of_key(key)));
+    if (base->deferred.first && t->trusted_index && atomic_load(&t->store->index_failed)) {
+        /* An older copy may count now. Claiming the chunk again would delete the rows that were not deferred. */
+        return ERR_CORRUPT;
+    }
     return put_in_target(t, key, value, sum);
 }
 
@@ -631,8 +636,10 @@ int span_begin(struct store *base, bool write, struct txn **ret_txn) {
         span_visit_end(s, &target);
         return ERR_NOMEM;
     }
-    *t = (struct span_txn){
-        .base = {.ops = &span_txn_ops, .span = &t->base, .write = write}, .store = s, .target = target};
+    *t = (struct span_txn){.base = {.ops = &span_txn_ops, .span = &t->base, .write = write},
+                           .store = s,
+                           .target = target,
+                           .trusted_index = !atomic_load(&s->index_failed)};
     buf_init(&t->holders, SPAN_LIST_BYTES_MAX);
     buf_init(&t->deletions, SPAN_LIST_BYTES_MAX);
     *ret_txn = &t->base;

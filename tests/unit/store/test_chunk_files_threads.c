@@ -16,6 +16,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
+#include "node/store/deferred.h"
 #include "node/store/format.h"
 #include "node/store/inspect.h"
 #include "node/store/chunk_files/span_internal.h"
@@ -411,6 +412,22 @@ TEST(a_deletion_opens_only_the_file_of_its_chunks, setup, teardown) {
     const uint64_t before = store_span_counts(f->store).opens;
     set_chunks(f, PER_FILE, PER_FILE, false);
     assert_int_equal(store_span_counts(f->store).opens - before, 2); /* to read it, and to write it */
+}
+
+TEST(deferred_values_are_not_committed_after_the_index_has_failed, setup, teardown) {
+    struct files *f = *state;
+    const uint32_t number = 2 * PER_FILE;
+    const struct digest name = name_of(number);
+    uint8_t bytes[CHUNK_BYTES];
+    fill_files(f, 2);
+    content_of(number, bytes);
+    struct txn *t = begin(f->store, true);
+    txn_defer_values(t, (struct slice){bytes, sizeof(bytes)});
+    assert_int_equal(chunk_add(t, &name, CHUNK_WHOLE, bytes, sizeof(bytes)), 0);
+    atomic_store(&((struct span_store *)f->store)->index_failed, true);
+    assert_int_equal(store_commit(t), ERR_CORRUPT);
+    reopen(f);
+    expect_chunks(f);
 }
 
 /* This leaves the state after a crash between a deletion's two commits. */
