@@ -143,6 +143,10 @@ int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op) {
     struct page_guard g = {
         .base = {.ops = &ops, .span = txn->span, .write = txn->write}, .inner = txn, .chunk = &h->page.chunk};
     int rc = op->run(&g.base, op);
+    if (rc == 0) {
+        rc = deferred_write(&g.base); /* Only the inner transaction commits. */
+    }
+    deferred_release(&g.base);
     h->page.suspected = h->page.suspected || (txn->write && rc == ERR_CORRUPT);
     return rc;
 }
