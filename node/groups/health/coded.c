@@ -222,7 +222,8 @@ static uint64_t space_of(const struct groups *g, uint32_t node) {
         return UINT64_MAX;
     }
     if (node == g->self) {
-        return space_below_limit(member, disk_used_bytes(g->params.disk), groups_disk_state(g));
+        const uint64_t own_bytes = space_below_limit(member, disk_used_bytes(g->params.disk), groups_disk_state(g));
+        return MIN(own_bytes, disk_space(g->params.disk).usable_bytes);
     }
     const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
     if (!ping || !peers_alive(g->params.peers, node)) {
