@@ -11,10 +11,12 @@
 #define SUBSTANTIAL_PARTS 8 /* Waits count as a limit once they fill this part of a period. */
 #define LIMIT_SHOWN_MS (2 * PACE_PERIOD_MS)
 
+/* The time is a little less than a half and an eighth, because clients also lose some to the changes of the groups. */
 static const struct {
-    uint64_t percent; /* of a period, and of its bytes */
+    uint64_t time_percent, bytes_percent; /* of a period */
     enum pace_limit limit;
-} shares[] = {[PACE_RESTORE] = {50, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, PACE_LIMIT_REBALANCE_SHARE}};
+} shares[] = {
+    [PACE_RESTORE] = {45, 50, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, 10, PACE_LIMIT_REBALANCE_SHARE}};
 
 void pace_note_clients(struct pace *p, uint64_t now_ms, enum pace_store store, uint64_t bytes) {
     p->used_until_ms[store] = now_ms + LINGER_MS;
@@ -52,13 +54,13 @@ static bool is_contended(const struct pace *p, const struct pace_request *reques
 }
 
 static bool is_in_share(const struct pace_request *request) {
-    const uint64_t share_ms = PACE_PERIOD_MS * shares[request->purpose].percent / 100;
+    const uint64_t share_ms = PACE_PERIOD_MS * shares[request->purpose].time_percent / 100;
     const uint64_t elapsed_ms = request->agreed_ms % PACE_PERIOD_MS;
     return elapsed_ms < share_ms / OPEN_PARTS || elapsed_ms + request->lasts_ms < share_ms;
 }
 
 uint64_t pace_share_wait_ms(struct pace *p, const struct pace_request *request) {
-    const uint64_t percent = shares[request->purpose].percent;
+    const uint64_t percent = shares[request->purpose].bytes_percent;
     enter_period(p, request->agreed_ms / PACE_PERIOD_MS);
     if (p->has_priority || !is_contended(p, request)) {
         return 0;

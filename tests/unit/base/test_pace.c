@@ -45,7 +45,7 @@ TEST(beside_clients_each_purpose_gets_its_share) {
     (void)state;
     assert_int_equal(run_period(&l, PACE_REBALANCE), STEPS / 10);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms), PACE_LIMIT_REBALANCE_SHARE);
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS / 2);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 45 / 100);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms), PACE_LIMIT_RESTORE_SHARE);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms + 3 * PACE_PERIOD_MS), PACE_LIMIT_NONE);
 }
@@ -55,15 +55,15 @@ TEST(clients_of_another_disk_cost_nothing) {
     (void)state;
     assert_int_equal(run_period(&l, PACE_RESTORE), STEPS);
     l.delays_logs = true;
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS / 2);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 45 / 100);
 }
 
 TEST(long_work_starts_early_enough_but_is_never_shut_out) {
     struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .lasts_ms = PACE_PERIOD_MS / 4};
     (void)state;
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS / 4);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 20 / 100);
     l.lasts_ms = PACE_PERIOD_MS;
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS / 8);
+    assert_in_range(run_period(&l, PACE_RESTORE), STEPS / 10, STEPS / 8);
     l.has_clients = false;
     l.now_ms += PACE_PERIOD_MS;
     assert_int_equal(run_period(&l, PACE_RESTORE), STEPS);
