@@ -133,11 +133,12 @@ shoal 1 put -q -r links links/
 run win get -r links/ 'out\links'
 grep -q soft stderr && [ ! -e out/links/soft ] || fail "a symbolic link is not reported"
 [ "$(stat -c '%h %Y' out/links/b)" = "$(stat -c '%h %Y' links/b)" ] || fail "a hard link or a time is lost"
+expect 0 "exclude the link" win get -r --exclude soft links/ 'out\rest'
 echo below | shoal 1 put - links/soft/below
 run win get -r links/ 'out\both'
 expect 0 "sync --delete from a copy without the link" win sync --delete 'out\both' links/
 [ "$(shoal 1 cat links/soft)" = a ] || fail "a link with the name of a folder is removed"
-expect 0 "exclude the link" win get -r --exclude soft links/ 'out\rest'
+expect 0 "exclude its reported path" win get -r --exclude 'soft~*' links/ 'out\both'
 
 expect 0 "create an encrypted bucket" win bucket create --encrypt secret
 expect 0 "put into it" win put 'in\a.bin' secret/
