@@ -9,7 +9,8 @@
 #include "crypto/digest_compress_internal.h"
 
 static bool supported(void) {
-    return CPU_HAS(AVX512F, "avx512f") && CPU_HAS(AVX512VL, "avx512vl");
+    /* AVX512VL is bit 31 of its register, and glibc 2.36 would test it with an overflowing shift of an int. */
+    return CPU_HAS(AVX512F, "avx512f") && __builtin_cpu_supports("avx512vl");
 }
 
 const struct digest_kernel digest_kernel_avx512vl = {"avx512vl", LANES, compress, supported, &digest_kernel_avx2};
