@@ -67,6 +67,7 @@
     X(COUNTER, chunks_repaired_bytes, NONE, NONE, "Bytes of missing or corrupt chunks fetched from other nodes.")    \
     X(COUNTER, chunk_repair_retries, NONE, NONE, "Chunk repairs that failed and were retried.")                      \
     X(COUNTER, chunk_fetches_late, NONE, NONE, "Chunk reads sent to a second node because the first was slow.")      \
+    X(COUNTER, chunks_preloaded, NONE, NONE, "Chunks read ahead from this node's disk for long reads on any node.")  \
     X(COUNTER, chunks_decoded, NONE, NONE, "Chunks rebuilt from erasure-coded shards.")                              \
     X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks queued for repair.")                                         \
     X(GAUGE, repair_left_bytes, NONE, NONE, "Estimated bytes left to fetch for repair and rebalancing.")             \

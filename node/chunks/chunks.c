@@ -35,6 +35,7 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     TAILQ_INIT(&c->fetches);
     TAILQ_INIT(&c->attempts);
     TAILQ_INIT(&c->requests);
+    TAILQ_INIT(&c->stripes.preloads);
     int rc = create_parts(c);
     if (rc) {
         chunks_free(c);
@@ -66,6 +67,7 @@ void chunks_free(struct chunks *c) {
     lost_list_release(c);
     reclaim_release(c);
     fetch_release(c);
+    stripes_release(c);
     hashing_free(c->hashing);
     free(c);
 }

@@ -25,6 +25,7 @@ struct chunks_tuning {
     uint32_t page_rows;        /* rows per page of background work; at most CHUNKS_PAGE_MAX */
     uint32_t hash_lanes;       /* chunks that are hashed together: 1 to DIGEST_BATCH */
     uint32_t code_min_bytes;   /* smaller chunks are never coded; above the size of any chunk list */
+    uint32_t stripe_chunks;    /* full chunks in a stripe of a long read: 1 to STRIPE_CHUNKS_MAX */
 };
 
 struct chunks_hooks {

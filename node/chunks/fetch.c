@@ -11,6 +11,9 @@
  * each late request by one to a further node, and uses the response that comes first (Dean and Barroso, "The Tail at
  * Scale", 2013). A wrong copy or shard is reported to its holder, which verifies it before it repairs it (I10).
  *
+ * A chunk of a stripe has a plan (STRIPES.md). Its fetch waits for the preload, and tries the planned nodes first.
+ * If they exclude the local disk, this node is the next candidate, so a plan changes only the order of the replicas.
+ *
  * An attempt runs through attempt_run (pool), attempt_assembled, attempt_hashed, attempt_verified, if needed
  * search_run or compare_run (pool), and attempt_done. After each response or failed attempt, advance() continues. */
 #include <stdlib.h>
@@ -88,6 +91,10 @@ struct fetch {
     struct timer timeout; /* of the local disk, or of the next request to become late */
     struct digest digest;
     enum fetch_purpose purpose;
+    struct trusted_part trusted;
+    struct stripe_plan plan; /* without nodes if it has none */
+    bool awaits_preload;
+    struct fetch_cost cost;
     uint32_t group;
     uint32_t candidates[FETCH_NODES_MAX]; /* nodes that have had no request */
     uint32_t candidate_count;
@@ -357,6 +364,7 @@ static void attempt_done(struct disk_op *op, int status) {
     } else if (status == 0 && !attempt->found_shard) {
         if (attempt->kind == ATTEMPT_SHARDS) {
             c->params.metrics->chunks_decoded++;
+            x->cost.sources = attempt->shards.at[0].info.k;
         }
         x->frame = attempt->frame;
         fetch_finish(x, 0, attempt->bytes, attempt->size);
@@ -401,8 +409,19 @@ static bool others_are_fetching(const struct fetch_attempt *attempt) {
     return false;
 }
 
+static void count_disk_wait(const struct fetch_attempt *attempt) {
+    const uint64_t disk_us = long_reads_count_wait(attempt->chunks, &attempt->op);
+    if (attempt->fetch) {
+        attempt->fetch->cost.disk_us = disk_us;
+        attempt->fetch->cost.disk_bytes = attempt->size;
+    }
+}
+
 static void attempt_assembled(struct disk_op *op, int status) {
     struct fetch_attempt *attempt = (struct fetch_attempt *)op;
+    if (status == 0 && attempt->kind == ATTEMPT_LOCAL && !attempt->chunks->stopped) {
+        count_disk_wait(attempt);
+    }
     if (attempt->chunks->stopped || attempt->found_shard || attempt->found_part) {
         attempt_done(op, status);
     } else if (status || attempt->purpose == FETCH_UNVERIFIED) {
@@ -435,10 +454,10 @@ static struct fetch_attempt *attempt_new(struct fetch *x, enum attempt_kind kind
     return attempt;
 }
 
-static void read_locally(struct fetch *x, struct trusted_part trusted) {
+static void read_locally(struct fetch *x) {
     struct chunks *c = x->chunks;
     struct fetch_attempt *attempt = attempt_new(x, ATTEMPT_LOCAL);
-    attempt->trusted = trusted;
+    attempt->trusted = x->trusted;
     attempt->only_shard = x->purpose == FETCH_REPAIR && x->candidate_count > 0;
     timer_start(c->params.timers, &x->timeout, clock_now_ms(c->params.clock) + CHUNKS_ATTEMPT_MS);
     disk_read(c->params.disk, DISK_CHUNKS, &attempt->op);
@@ -505,6 +524,14 @@ static void remove_request(struct fetch *x, const struct fetch_request *request)
     }
 }
 
+/* The request is late or has failed, so its node gets no further stripes for a while. */
+static void note_setback(const struct fetch_request *request) {
+    struct chunks *c = request->chunks;
+    if (stripe_plan_has(&request->fetch->plan, request->node)) {
+        stripe_source_suspend(c, request->node, clock_now_ms(c->params.clock) - request->requested_ms);
+    }
+}
+
 static void node_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct fetch_request *request = ctx;
     struct fetch *x = request->fetch;
@@ -521,6 +548,9 @@ static void node_responded(void *ctx, int status, const uint8_t *body, size_t si
         return;
     }
     CHECK(x->magic == FETCH_MAGIC);
+    if (status) {
+        note_setback(request);
+    }
     remove_request(x, request);
     request_free(request);
     take_response(x, node, status, body, size);
@@ -617,7 +647,7 @@ static uint64_t cost(struct fetch *x, const struct raft_config *config, uint32_t
 
 /* Removes a candidate and returns its node. The cheaper of two random candidates is taken, to spread the load, unless
  * it is much slower than the best one, or only one of the two is in this zone. */
-static uint32_t take_next_node(struct fetch *x) {
+static uint32_t take_cheap_node(struct fetch *x) {
     struct chunks *c = x->chunks;
     struct groups_info info;
     groups_info(c->params.groups, x->group, &info);
@@ -654,9 +684,26 @@ static uint32_t take_next_node(struct fetch *x) {
     return take_candidate(x, is_similar ? drawn : best);
 }
 
+static uint32_t take_next_node(struct fetch *x) {
+    for (uint32_t i = 0; i < x->candidate_count; i++) {
+        if (stripe_plan_has(&x->plan, x->candidates[i])) {
+            return take_candidate(x, i);
+        }
+    }
+    for (uint32_t i = 0; i < x->candidate_count && x->plan.count > 0; i++) {
+        if (x->candidates[i] == groups_self(x->chunks->params.groups)) {
+            return take_candidate(x, i);
+        }
+    }
+    return take_cheap_node(x);
+}
+
 /* Returns the time after which a request to `node` is hedged. If the hedge would have to leave the zone, the time for
  * the fastest remaining node is added, so that a small delay causes no traffic between zones. */
 static uint64_t late_after_ms(struct fetch *x, uint32_t node) {
+    if (x->plan.count > 0) {
+        return x->plan.late_ms;
+    }
     const uint64_t own_ms = latency_late_ms(x->chunks, node);
     if (x->candidate_count == 0 || is_in_other_zone(x, node)) {
         return own_ms;
@@ -744,6 +791,9 @@ static void advance(struct fetch *x) {
         verify_shards(x);
         return;
     }
+    if (x->shards.count == 0) {
+        missing = x->plan.count;
+    }
     search_members(x);
     while (may_request(x, MAX(missing, 1))) {
         request_next(x);
@@ -774,6 +824,9 @@ static void timeout_fire(struct timer *t) {
     uint32_t before = x->request_count;
     for (uint32_t i = 0; i < x->request_count; i++) {
         x->requests[i]->late = x->requests[i]->late_at_ms <= clock_now_ms(c->params.clock);
+        if (x->requests[i]->late) {
+            note_setback(x->requests[i]);
+        }
     }
     /* The local disk has not responded and may have the chunk, like an unreachable replica. */
     if (x->attempt) {
@@ -786,15 +839,59 @@ static void timeout_fire(struct timer *t) {
     }
 }
 
+static void try_first_source(struct fetch *x) {
+    struct chunks *c = x->chunks;
+    const uint32_t self = groups_self(c->params.groups);
+    struct groups_info info;
+    groups_info(c->params.groups, x->group, &info);
+    add_candidates(x, &info);
+    const bool hangs = disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS;
+    const bool is_planned_elsewhere = x->plan.count > 0 && !stripe_plan_has(&x->plan, self);
+    /* Without candidates, the local read makes sure that the callback comes in a later turn. */
+    if ((info.here && !hangs && !is_planned_elsewhere) || x->candidate_count == 0) {
+        read_locally(x);
+        return;
+    }
+    if (info.here && hangs) {
+        x->unreachable = true;
+    } else if (info.here) {
+        add_candidate(x, self);
+    }
+    advance(x);
+}
+
+/* A read before the end of the preload would disturb the order of the disk's requests. Every preload has a timeout. */
+static void start_if_loaded(struct fetch *x) {
+    const struct stripe_plan *plan = is_read(x->purpose) ? stripe_plan_find(x->chunks, &x->digest) : NULL;
+    x->awaits_preload = plan && plan->loading > 0;
+    if (x->awaits_preload) {
+        return;
+    }
+    if (plan) {
+        x->plan = *plan;
+    }
+    try_first_source(x);
+}
+
+void fetch_resume_planned(struct chunks *c) {
+    struct fetch *x;
+    TAILQ_FOREACH(x, &c->fetches, link) {
+        if (x->awaits_preload && !c->stopped) {
+            start_if_loaded(x);
+        }
+    }
+}
+
 static struct fetch *fetch_start(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose,
                                  struct trusted_part trusted, fetch_cb *cb, void *ctx) {
     struct fetch *x = calloc(1, sizeof(*x));
-    struct groups_info info;
     CHECK(x);
     x->magic = FETCH_MAGIC;
     x->chunks = c;
     x->digest = *digest;
     x->purpose = purpose;
+    x->trusted = trusted;
+    x->cost.sources = 1;
     x->group = chunks_group_of(c, digest);
     x->cb = cb;
     x->ctx = ctx;
@@ -802,19 +899,8 @@ static struct fetch *fetch_start(struct chunks *c, const struct digest *digest, 
     if (is_read(purpose)) {
         c->client_reads++;
     }
-    groups_info(c->params.groups, x->group, &info);
-    add_candidates(x, &info);
     x->timeout.fire = timeout_fire;
-    bool hangs = disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS;
-    /* Without candidates, the local read makes sure that the callback comes in a later turn. */
-    if ((info.here && !hangs) || x->candidate_count == 0) {
-        read_locally(x, trusted);
-    } else {
-        if (info.here) {
-            x->unreachable = true;
-        }
-        advance(x);
-    }
+    start_if_loaded(x);
     return x;
 }
 
@@ -841,6 +927,11 @@ void fetch_add_shard(struct fetch *x, const uint8_t *bytes, size_t size) {
     }
     memcpy(copy, bytes, size);
     keep_shard(x, groups_self(x->chunks->params.groups), blob_take(copy, size));
+}
+
+struct fetch_cost fetch_cost(const struct fetch *x) {
+    CHECK(x->magic == FETCH_MAGIC);
+    return x->cost;
 }
 
 struct blob *fetch_frame(const struct fetch *x) {

@@ -15,6 +15,7 @@
 #include "node/chunks/forwarding_internal.h"
 #include "node/chunks/hashing_internal.h"
 #include "node/chunks/runs_internal.h"
+#include "node/chunks/stripes_internal.h"
 
 #define CHUNKS_WRITTEN 256
 
@@ -69,6 +70,8 @@ struct chunks {
     TAILQ_HEAD(, fetch_attempt) attempts;
     TAILQ_HEAD(, fetch_request) requests;
     struct latency *latencies; /* by node */
+
+    struct stripes stripes;
 
     /* Each of these belongs to one other file. */
     TAILQ_HEAD(, marking) markings;

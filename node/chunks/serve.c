@@ -359,7 +359,8 @@ bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, 
                                           size_t) = {[OP_CHUNK_PUT] = serve_put,
                                                      [OP_CHUNK_GET] = serve_chunk_get,
                                                      [OP_CHUNK_SIZES] = serve_chunk_sizes,
-                                                     [OP_CHUNK_COPIES] = serve_chunk_copies};
+                                                     [OP_CHUNK_COPIES] = serve_chunk_copies,
+                                                     [OP_CHUNK_PRELOAD] = serve_chunk_preload};
     if (served[op]) {
         served[op](c, call, body, size);
     }

@@ -364,11 +364,29 @@ static void get_succeed(struct files_get *g) {
 
 /* ---- chunks ------------------------------------------------------------------------------------------------------ */
 
+static void advance_stripes(struct files_get *g, const struct chunk_slot *slot) {
+    const struct read_progress progress = {.file = get_u64(g->head.digest.bytes),
+                                           .chunk_start = slot->at.start,
+                                           .chunk_end = slot->at.start + slot->at.chunk.size,
+                                           .range_start = g->params.offset,
+                                           .range_end = g->end,
+                                           .fetched_end = g->fetch_cursor.at,
+                                           .known_end = sequence_known_end(&g->fetch_cursor)};
+    struct stripe stripe;
+    if (long_read_advance(g->files->params.chunks, slot->fetch, &progress, &stripe)) {
+        sequence_fill_stripe(&g->fetch_cursor, &stripe);
+        stripe_announce(g->files->params.chunks, &stripe);
+    }
+}
+
 static void slot_filled(void *ctx, int status, uint8_t *stored, size_t size) {
     struct chunk_slot *slot = ctx;
     struct files_get *g = slot->get;
     CHECK(g->magic == GET_MAGIC && slot->state == SLOT_FETCHING);
     CHECK(g->state == GET_READING && slot->at.start < g->fetch_cursor.at);
+    if (status == 0) {
+        advance_stripes(g, slot);
+    }
     slot->lost = status && fetch_reported_lost(slot->fetch);
     slot->fetch = NULL;
     slot->bytes = stored;

@@ -5,6 +5,7 @@
 #ifndef SHOAL_SEQUENCE_H
 #define SHOAL_SEQUENCE_H
 
+#include "node/chunks/stripes.h"
 #include "node/files/internal.h"
 #include "node/machine/files/chunk_list.h"
 #include "node/wire/file_digest.h"
@@ -68,6 +69,9 @@ void sequence_seek(struct sequence_reader *r, uint64_t at);
 int sequence_place(struct sequence_reader *r, struct sequence_place *out);
 /* After sequence_place has returned 0: appends the path to that chunk, as file_layout.h describes it. */
 void sequence_put_path(const struct sequence_reader *r, struct buf *out);
+/* These two use only the deepest list that is loaded. The first returns the end of its data chunks, or 0. */
+uint64_t sequence_known_end(const struct sequence_reader *r);
+void sequence_fill_stripe(const struct sequence_reader *r, struct stripe *stripe);
 void sequence_reader_release(struct sequence_reader *r);
 
 #endif

@@ -101,3 +101,28 @@ int sequence_place(struct sequence_reader *r, struct sequence_place *out) {
     }
     return 0;
 }
+
+uint64_t sequence_known_end(const struct sequence_reader *r) {
+    const struct sequence *s = &r->levels[r->level_count - 1];
+    uint64_t end = r->starts[r->level_count - 1], known_end = 0;
+    for (uint32_t i = 0; i < s->count; i++) {
+        end += s->chunks[i].size;
+        if (!chunk_ref_is_list(&s->chunks[i])) {
+            known_end = end;
+        } else if (end > r->at) {
+            break;
+        }
+    }
+    return known_end;
+}
+
+void sequence_fill_stripe(const struct sequence_reader *r, struct stripe *stripe) {
+    const struct sequence *s = &r->levels[r->level_count - 1];
+    uint64_t start = r->starts[r->level_count - 1];
+    for (uint32_t i = 0; i < s->count && start < stripe->end && stripe->count < STRIPE_CHUNKS_MAX; i++) {
+        if (start >= stripe->start) {
+            stripe->chunks[stripe->count++] = s->chunks[i].digest;
+        }
+        start += s->chunks[i].size;
+    }
+}

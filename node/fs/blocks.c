@@ -159,6 +159,7 @@ static void chunk_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     } else if (size != CHUNK_HEADER_SIZE + call->block.chunk.size) {
         finish(call, ERR_CORRUPT, NULL);
     } else {
+        fs_stripes_advance(call);
         content_read(call, stored + CHUNK_HEADER_SIZE);
     }
     free(stored);
@@ -205,8 +206,8 @@ static void check_reference(struct fs_call *call) {
                 FILES_TIMEOUT_MS, reference_checked, call);
 }
 
-static int decode_row(const uint8_t *result, size_t size, struct fs_response *ret_response,
-                      struct fs_block *ret_block) {
+int fs_decode_block_row(const uint8_t *result, size_t size, struct fs_response *ret_response,
+                        struct fs_block *ret_block) {
     TRY(schema_decode(&fs_response_schema, result, size, ret_response));
     if (ret_response->refusal != FS_OK) {
         return 0;
@@ -224,7 +225,7 @@ static void row_read(void *ctx, int status, const struct raft_config *config, co
         finish(call, status, NULL);
         return;
     }
-    const int rc = decode_row(result, size, &response, &call->block);
+    const int rc = fs_decode_block_row(result, size, &response, &call->block);
     if (rc != 0 || response.refusal != FS_OK) {
         finish(call, rc, &response);
         return;

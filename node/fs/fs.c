@@ -41,6 +41,7 @@ void fs_free(struct fs *fs) {
     }
     leader_task_free(fs->reaper);
     fs_recalls_release(fs);
+    fs_stripes_release(fs);
     while (!TAILQ_EMPTY(&fs->calls)) {
         fs_call_free(TAILQ_FIRST(&fs->calls));
     }

@@ -17,6 +17,8 @@ struct fs {
     TAILQ_HEAD(, fs_call) calls;
     TAILQ_HEAD(, fs_call) waiting; /* reads that wait for a slot */
     uint32_t reading;
+    LIST_HEAD(, stripe_lookup) lookups;
+    uint32_t lookup_count;
 
     /* Read leases, in all groups. */
     struct led_trees *led;
@@ -67,6 +69,13 @@ void fs_reply(struct peers_call *call, const struct fs_response *response); /* t
 
 /* blocks.c */
 void fs_blocks_begin(struct fs_call *call, struct space_bytes patches);
+/* Decodes the result of a FS_BLOCK_ROW. After a refusal, `ret_block` is unchanged. */
+int fs_decode_block_row(const uint8_t *result, size_t size, struct fs_response *ret_response,
+                        struct fs_block *ret_block);
+
+/* stripes.c */
+void fs_stripes_advance(const struct fs_call *call); /* inside the callback of its successful fetch */
+void fs_stripes_release(struct fs *fs);
 
 /* polls.c */
 struct lease_name fs_registration(const struct fs *fs, uint32_t group, uint64_t holder);

@@ -55,6 +55,8 @@ struct disk_op {
      * other writes of the transaction then run again without this one, so their `run` must be repeatable.
      */
     bool refusable;
+    /* A result of disk_read() on DISK_CHUNKS: the time of `run` if that has read from the device, and otherwise 0. */
+    uint64_t waited_us;
     /* Private to the implementation. */
     struct disk_op *next, *next_ran;
     struct disk *disk;

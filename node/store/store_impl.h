@@ -33,6 +33,7 @@ struct txn {
     struct txn *span; /* the transaction of a span that this one is or wraps, or NULL */
     bool write;
     bool prefers_heads;
+    bool groups_leaves;
     bool skips_corrupt;
     int error; /* the first error after which the transaction can only be aborted */
     uint64_t written_bytes;

@@ -374,6 +374,10 @@ int txn_del_range(struct txn *t, enum txn_table table, struct slice first, struc
     return 0;
 }
 
+void txn_group_leaves(struct txn *t, bool groups) {
+    t->groups_leaves = groups;
+}
+
 void txn_prefetch(struct txn *t, enum txn_table table, struct slice key, size_t count) {
     CHECK(table < TABLE_COUNT && key_valid(key));
     if (t->ops->prefetch && !t->error && !t->write) {

@@ -1,5 +1,7 @@
 /* The thread pool, for reads of committed data and for work without a transaction. */
 
+#include "node/base/time_units.h"
+#include "node/system/pages.h"
 #include "node/system/threads.h"
 #include "node/uv/disk_internal.h"
 
@@ -92,6 +94,18 @@ static int pool_run(struct disk *d, struct pool_thread *t, struct disk_op *op) {
     return op_run(t->txn, op);
 }
 
+/* A busy processor also makes a read slow, so only one that has reached the device counts as a wait for it. */
+static void pool_run_timed(struct disk *d, struct pool_thread *t, struct disk_op *op) {
+    const bool reads_chunks = t->lane == &d->lanes[DISK_CHUNKS];
+    const uint64_t reads_before = reads_chunks ? sys_pages_read_count() : 0;
+    const uint64_t began_ns = uv_hrtime();
+    op->status = pool_run(d, t, op);
+    const uint64_t took_ns = uv_hrtime() - began_ns;
+    t->was_slow = took_ns > SLOW_READ_NS;
+    const bool has_waited = reads_chunks && t->was_slow && sys_pages_read_count() != reads_before;
+    op->waited_us = has_waited ? took_ns / NS_PER_US : 0;
+}
+
 static void end_txn(struct pool_thread *t) {
     if (t->txn) {
         store_abort(t->txn);
@@ -126,9 +140,7 @@ static void pool_main(void *disk) {
     sys_thread_set_name("shoal-pool");
     struct disk_op *op = pool_take(d, &t);
     while (op) {
-        const uint64_t began_ns = uv_hrtime();
-        op->status = pool_run(d, &t, op);
-        t.was_slow = uv_hrtime() - began_ns > SLOW_READ_NS;
+        pool_run_timed(d, &t, op);
         const bool continues = t.lane == &d->lanes[DISK_META] && op->status == 0 && !t.was_slow;
         struct disk_op *next = NULL;
         if (continues) {

@@ -220,7 +220,8 @@ struct peer_removal_notice {
     X(RESCUE_WALK, bytes, bytes, "restores the references of the arcs that the receiver leads; the finished ones")     \
     X(REPLICA_SWAPPED, replica_request, nothing,                                                                       \
       "like REPLICA_CHUNKS, and no full copy of the arc waits to become a shard; BUSY: that is not so")                \
-    X(STANCE, stance, stance, "between two histories of a swarm; the sender connects as a joiner")
+    X(STANCE, stance, stance, "between two histories of a swarm; the sender connects as a joiner")                     \
+    X(CHUNK_PRELOAD, bytes, nothing, "digests (32); the receiver reads these chunks into its page cache")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, request_type, response_type, about) OP_##id,

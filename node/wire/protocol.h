@@ -91,6 +91,7 @@
     X(FEED_FILTERS, 13, "filtering the changes of a feed")                 \
     X(REAL_SPACE, 13, "placement by real space")                           \
     X(LOSSES, 13, "the record of loss")                                    \
+    X(PRELOADS, 13, "reading a file from several disks")                   \
     X(RIVALS, 13, "choosing between two histories")
 
 enum feature {

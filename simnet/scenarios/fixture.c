@@ -73,6 +73,7 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
                                      .small_logs = o->small_logs,
                                      .intake_bytes = o->intake_bytes,
                                      .list_chunks = o->list_chunks,
+                                     .stripe_chunks = o->stripe_chunks,
                                      .repair_items = o->repair_items,
                                      .keys_bytes = o->keys_bytes,
                                      .protocol_cap = o->protocol_cap,

@@ -29,6 +29,7 @@ struct fixture_options {
     bool small_logs;               /* See struct swarm_options. */
     uint32_t intake_bytes;         /* 0 for the default. */
     uint32_t list_chunks;          /* Chunks per chunk list; 0 for the default. */
+    uint32_t stripe_chunks;        /* Chunks per stripe of a long read; 0 for the default. */
     uint32_t repair_items;         /* Chunks that repair tracks; 0 for the default. */
     uint32_t keys_bytes;           /* See struct swarm_options; 0 for the default. */
     uint32_t protocol_cap;         /* Initial protocol limit of all nodes; 0 for none. */

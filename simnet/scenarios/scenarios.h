@@ -205,6 +205,10 @@
     X(far_equal, "far-equal", "three equal sites, and a node with a busy CPU, keep their leaders")                     \
     X(sent_once, "sent-once", "a large file leaves its node once, and never through a far node")                       \
     X(slow_forwarder, "slow-forwarder", "I6, a slow or dying forwarder hardly delays a put")                           \
+    X(stripes_spread, "stripes-spread", "a long read from a slow disk uses all replicas, in every kind of bucket")     \
+    X(stripes_local, "stripes-local", "I16, no stripe goes to a far, slow or old node, or leaves a fast disk")         \
+    X(stripes_faults, "stripes-faults", "a slow or dying source hardly delays a striped read")                         \
+    X(stripes_drawn, "stripes-drawn", "striped reads and forwarding, with the swarm and the faults that a seed draws") \
     X(forward_memory, "forward-memory", "I13, a forwarder keeps a chunk in memory until it is fetched, or 1 s")        \
     X(small_credit, "small-credit", "I13, files below 1 MiB get their whole credit at once, up to a limit")            \
     X(guarded_put, "guarded-put", "I20, a checked put takes two round trips, and a refused one is not logged")         \

@@ -151,6 +151,7 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     t->groups.compare_ms = w->compare_ms != 0 ? w->compare_ms : t->groups.compare_ms;
     t->service.intake_bytes = w->intake_bytes != 0 ? w->intake_bytes : t->service.intake_bytes;
     t->files.list_chunks = w->list_chunks != 0 ? w->list_chunks : t->files.list_chunks;
+    t->chunks.stripe_chunks = w->stripe_chunks != 0 ? w->stripe_chunks : t->chunks.stripe_chunks;
     t->chunks.repair_items = w->repair_items != 0 ? w->repair_items : t->chunks.repair_items;
     if (w->keys_bytes != 0) {
         t->files.due_keys_bytes = t->chunks.sweep_keys_bytes = w->keys_bytes;
@@ -427,6 +428,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
                         .join_after_ms = options->join_after_ms,
                         .intake_bytes = options->intake_bytes,
                         .list_chunks = options->list_chunks,
+                        .stripe_chunks = options->stripe_chunks,
                         .repair_items = options->repair_items,
                         .keys_bytes = options->keys_bytes,
                         .zones = options->zones,

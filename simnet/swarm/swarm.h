@@ -100,7 +100,7 @@ struct swarm {
     uint32_t machines; /* See machines.h. */
     uint8_t id[32];    /* The swarm's id, once it is founded. */
     uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms;
-    uint32_t intake_bytes, list_chunks, repair_items, keys_bytes, code_min_bytes;
+    uint32_t intake_bytes, list_chunks, stripe_chunks, repair_items, keys_bytes, code_min_bytes;
     struct swarm_policy policies[SWARM_POLICIES_MAX];
     uint32_t policy_count;
     bool seeded_tuning, read_lease, no_detours, small_logs;
@@ -139,6 +139,7 @@ struct swarm_options {
     uint64_t out_after_ms;  /* An unreachable member is marked out after this time. */
     uint32_t intake_bytes;  /* Buffer space for uploads, beyond which they take turns. */
     uint32_t list_chunks;   /* Entries in one chunk list. */
+    uint32_t stripe_chunks; /* Chunks in one stripe of a long read. */
     uint32_t repair_items;  /* Chunks that repair tracks. */
     uint32_t keys_bytes;    /* Memory in which each background task notes the rows to visit. */
     unsigned zones;         /* Hosts are assigned to this many zones in turn; 0 for none. */

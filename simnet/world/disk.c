@@ -14,6 +14,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/base/container.h"
 #include "node/base/metrics.h"
@@ -103,6 +104,7 @@ struct disk {
     struct sim_worker workers[SIM_POOL];
     struct job_queue jobs; /* Not yet taken by a worker. */
     size_t job_count;
+    uint64_t reading_until_us; /* See sim_disk_cold_reads. */
     struct job_queue spare;
     LIST_HEAD(, disk_view) views;
     size_t view_count;
@@ -562,6 +564,11 @@ static void worker_begin(struct sim_worker *w) {
     w->job = j;
     uint64_t at = j->kind == JOB_WORK ? completion(d, j->env, SIM_WORK_US, SIM_WORK_JITTER_US)
                                       : completion(d, j->env, SIM_READ_US, SIM_READ_JITTER_US);
+    j->op->waited_us = 0;
+    if (j->kind == JOB_READ && j->env == DISK_CHUNKS && d->host->cold_read_us > 0) {
+        at = d->reading_until_us = MAX(at, d->reading_until_us) + d->host->cold_read_us;
+        j->op->waited_us = at - d->host->sim->now_us;
+    }
     events_add(&d->host->sim->events, &w->finish, at + (j->kind == JOB_VIEW ? d->host->view_read_us : 0));
 }
 
@@ -928,26 +935,6 @@ void sim_disk_free(struct disk *d) {
 
 /* ---- faults ------------------------------------------------------------------------------------------------------ */
 
-void sim_disk_slow(struct sim_host *h, enum disk_env env, uint32_t factor) {
-    CHECK(env < DISK_ENVS && factor >= 1);
-    sim_record_event(h->sim, SIM_FAULT, h->number, (uint64_t)env << 32 | factor, "slow", 4);
-    h->slow_factor[env] = factor;
-}
-
-void sim_disk_hang(struct sim_host *h, uint64_t until_us) {
-    CHECK(until_us < SIM_FOREVER);
-    sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "hang", 4);
-    for (int env = 0; env < DISK_ENVS; env++) {
-        h->hung_until_us[env] = until_us;
-    }
-}
-
-void sim_disk_hang_one(struct sim_host *h, enum disk_env env, uint64_t until_us) {
-    CHECK(env < DISK_ENVS && until_us < SIM_FOREVER);
-    sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "hang one", 8);
-    h->hung_until_us[env] = until_us;
-}
-
 void sim_disk_fill(struct sim_host *h, uint64_t left_bytes) {
     sim_record_event(h->sim, SIM_FAULT, h->number, left_bytes, "fill", 4);
     h->others_bytes = 0;
@@ -965,28 +952,6 @@ bool sim_disk_paused(const struct sim_host *h) {
         paused = paused || disk_waits_for_space(h->disk, env);
     }
     return paused;
-}
-
-void sim_disk_fail_commit(struct sim_host *h, enum disk_env env) {
-    CHECK(env < DISK_ENVS);
-    sim_record_event(h->sim, SIM_FAULT, h->number, env, "fail", 4);
-    h->fail_commit[env] = true;
-}
-
-void sim_disk_repair(struct sim_host *h) {
-    sim_record_event(h->sim, SIM_FAULT, h->number, 0, "repair", 6);
-    for (int env = 0; env < DISK_ENVS; env++) {
-        h->slow_factor[env] = 1;
-        h->fail_commit[env] = false;
-        h->hung_until_us[env] = 0;
-    }
-    h->chunk_sync_us = 0;
-    h->others_bytes = 0;
-    h->allowed_bytes = 0;
-    h->address_bytes = 0;
-    h->cramped = h->scattered = h->pins_pages = h->refuses_holes = false;
-    h->misread_millionths = 0;
-    h->page.broken = h->page.suspected; /* If a writer has hit the page, the next start must repair it. */
 }
 
 void sim_disk_empty(struct sim_host *h) {

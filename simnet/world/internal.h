@@ -111,6 +111,7 @@ struct sim_host {
     bool made[DISK_ENVS];              /* The store has been created, and not lost since. */
     uint32_t slow_factor[DISK_ENVS];
     uint64_t chunk_sync_us; /* Added to each commit of chunks. */
+    uint64_t cold_read_us;  /* See sim_disk_cold_reads. */
     struct sim_disk_work work[DISK_ENVS];
     uint64_t view_read_us; /* See sim_disk_slow_views. */
     uint64_t hung_until_us[DISK_ENVS];

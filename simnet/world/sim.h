@@ -194,6 +194,8 @@ struct store_report *sim_host_report(struct sim_host *h, enum disk_env env);
 void sim_disk_slow(struct sim_host *h, enum disk_env env, uint32_t factor);
 /* Makes each commit of chunks take this much longer, as on a failing disk. */
 void sim_disk_delay_syncs(struct sim_host *h, uint64_t us);
+/* Makes the reads of chunks wait for the device, which serves one in this time. 0: the page cache has all chunks. */
+void sim_disk_cold_reads(struct sim_host *h, uint64_t us);
 /* No disk operation completes before `until_us`. */
 void sim_disk_hang(struct sim_host *h, uint64_t until_us);
 /* Hangs one environment only. */

@@ -325,10 +325,6 @@ void sim_host_pause(struct sim_host *h, uint64_t until_us) {
     h->paused_until_us = until_us;
 }
 
-void sim_disk_delay_syncs(struct sim_host *h, uint64_t us) {
-    h->chunk_sync_us = us;
-}
-
 void sim_host_slow(struct sim_host *h, uint32_t factor) {
     CHECK(factor >= 1 && factor <= SIM_SLOWNESS_MAX);
     if (factor != h->slowness) {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # A node in a cgroup of 256 MiB stores and serves more data than that, while its peers send it their uploads too.
-# No node exceeds the private memory that the manual states.
+# It then serves 16 striped reads from a slow disk. No node exceeds the private memory that the manual states.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 [ -z "${SANITIZE:-}" ] || skip "a sanitizer needs more memory"
@@ -22,12 +22,30 @@ at_end() {
 [ -f "$cgroup/$limit_file" ] || skip 'there is no memory controller'
 echo "$LIMIT" >"$cgroup/$limit_file" || fail "setting the limit"
 
+await_transfers() {
+    pids="$pids $transfers"
+    for pid in $transfers; do
+        while running "$pid"; do
+            for n in 1 2 3; do
+                memory_kib "$n" >>"$work/memory$n"
+            done
+            sleep 0.2
+        done
+        wait "$pid" || fail "a file was not stored and read back"
+    done
+    transfers=
+}
+
+preloaded() { # N
+    shoal "$1" metrics | sed -n 's/^shoal_chunks_preloaded_total //p'
+}
+
 program=$SHOAL
 SHOAL=$work/confined
 cat >"$SHOAL" <<END
 #!/bin/sh
 [ "\$1" != node ] || echo \$\$ >'$cgroup/cgroup.procs'
-exec '$program' "\$@"
+LD_PRELOAD='$TOOLS/libslow_reads.so' exec '$program' "\$@"
 END
 chmod +x "$SHOAL"
 found 1 --arcs 16
@@ -48,18 +66,22 @@ for n in 1 2 3; do
         transfers="$transfers $!"
     done
 done
-pids="$pids $transfers"
-
-for pid in $transfers; do
-    while running "$pid"; do
-        for n in 1 2 3; do
-            memory_kib "$n" >>"$work/memory$n"
-        done
-        sleep 0.2
-    done
-    wait "$pid" || fail "a file was not stored and read back"
-done
+await_transfers
 ok "six files of 64 MiB were stored at once, and read through the confined node"
+
+for reader in $(seq 16); do
+    random_file "$work/long$reader" $((24 << 20))
+    put 2 "$work/long$reader" "long/$reader"
+done
+before=$(($(preloaded 2) + $(preloaded 3)))
+for reader in $(seq 16); do
+    (shoal 1 get "long/$reader" - | cmp - "$work/long$reader") &
+    transfers="$transfers $!"
+done
+await_transfers
+striped=$(($(preloaded 2) + $(preloaded 3) - before))
+[ "$striped" -gt 0 ] || fail "the peers have read no chunk for the 16 readers"
+ok "16 readers got their files, and the peers read $striped of the 384 chunks"
 
 for n in 1 2 3; do
     running "$(pid_of "$n")" || fail "node $n has ended"

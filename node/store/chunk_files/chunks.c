@@ -284,6 +284,31 @@ void chunk_prefetch(struct txn *txn, const struct digest *digest) {
     }
 }
 
+/* Piece 0 may lie in a leaf, so it would not show that the others are arriving. */
+static void await_content(struct txn *txn, const struct digest *digest) {
+    struct held_copy c = {.txn = txn, .digest = digest};
+    struct slice piece;
+    if (chunk_form_of(txn, digest, &c.form) == 0) {
+        (void)piece_get(&c, 1, (struct txn_destination){0}, &piece);
+        txn_forget(txn);
+    }
+}
+
+/* The leaves come first, because each would take the disk's head away from the values. */
+void chunk_preload(struct txn *txn, const struct digest *digests, size_t count) {
+    txn_group_leaves(txn, true);
+    for (size_t i = 0; i < count; i++) {
+        (void)chunk_has_pieces(txn, &digests[i]);
+    }
+    txn_group_leaves(txn, false);
+    for (size_t i = 0; i < count; i++) {
+        chunk_prefetch(txn, &digests[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        await_content(txn, &digests[i]);
+    }
+}
+
 int chunk_read(struct txn *txn, const struct digest *digest, uint8_t *out, size_t capacity, enum chunk_form *ret_form,
                size_t *ret_size) {
     struct held_copy c;

@@ -57,6 +57,8 @@ int chunk_held_size(struct txn *txn, const struct digest *digest, enum chunk_for
 int chunk_shard_head(struct txn *txn, const struct digest *digest, uint8_t out[CHUNK_SHARD_HEAD], size_t *ret_size);
 /* Starts reading the chunk into the page cache, without waiting for its content. */
 void chunk_prefetch(struct txn *txn, const struct digest *digest);
+/* Reads chunks into the page cache with few seeks, and returns when the last is arriving. It ignores all errors. */
+void chunk_preload(struct txn *txn, const struct digest *digests, size_t count);
 /* Copies the bytes as they are held. ERR_NOT_FOUND, ERR_CORRUPT, ERR_TOO_LARGE. */
 int chunk_read(struct txn *txn, const struct digest *digest, uint8_t *out, size_t capacity, enum chunk_form *ret_form,
                size_t *ret_size);

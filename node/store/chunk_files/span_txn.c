@@ -200,6 +200,7 @@ static int try_file(struct span_txn *t, uint32_t number) {
     atomic_fetch_add(&t->store->lookups, 1);
     int rc = begin_reading(t, number, &visit);
     if (rc == 0) {
+        txn_group_leaves(visit.txn, t->base.groups_leaves);
         rc = weigh_copy(t, &visit);
         end_reading(t, &visit);
     }

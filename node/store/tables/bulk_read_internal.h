@@ -7,6 +7,8 @@
 /* The values of up to `count` rows will be read next: the one with this key, and those after it whose keys differ only
  * in the last byte. It does not wait, and cannot fail. */
 void txn_prefetch(struct txn *t, enum txn_table table, struct slice key, size_t count);
+/* While this is set, a seek that misses a page of the tree also reads the pages around it. */
+void txn_group_leaves(struct txn *t, bool groups);
 
 struct txn_destination {
     uint8_t *bytes;

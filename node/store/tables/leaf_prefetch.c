@@ -9,6 +9,7 @@
 #include "node/system/pages.h"
 
 #define LEAVES_AHEAD 16
+#define GROUP_PAGES 32                     /* on each side; a commit of 16 chunks changes about so many */
 #define STRETCH_BYTES ((uint64_t)64 << 20) /* A seek within it is short. */
 #define ADVICE_BYTES ((size_t)1 << 20)     /* The kernel may ignore the rest of a larger request. */
 #define STRETCH_DEPTH_MAX 4                /* A file of chunks has no deeper tree. */
@@ -115,6 +116,25 @@ void leaf_prefetch(const struct map_read *read, MDB_txn *txn, const char *table,
             return;
         }
         map_prefetch(read, bytes, pages.page_size);
+    }
+}
+
+void leaf_prefetch_group(const struct map_read *read, MDB_txn *txn, const char *table, struct slice key) {
+    struct tree_head tree;
+    struct mapped_pages pages;
+    if (key.size == 0 || !find_tree(read, txn, table, &pages, &tree) || tree.depth > STRETCH_DEPTH_MAX) {
+        return;
+    }
+    struct branch_child at = {.page = tree.root};
+    for (unsigned depth = 1; depth <= tree.depth; depth++) {
+        if (sys_page_is_absent(pages.base + at.page * pages.page_size)) {
+            const uint64_t first = at.page - MIN(at.page, GROUP_PAGES);
+            const uint64_t last = MIN(at.page + GROUP_PAGES, pages.last);
+            map_prefetch(read, pages.base + first * pages.page_size, (last + 1 - first) * pages.page_size);
+        }
+        if (depth < tree.depth && !read_child(&pages, at.page, find_child(&pages, at.page, key), &at)) {
+            return;
+        }
     }
 }
 

@@ -13,6 +13,8 @@
  * one that holds `key`, as of the last commit. It does not wait, and ignores malformed pages.
  */
 void leaf_prefetch(const struct map_read *read, MDB_txn *txn, const char *table, struct slice key, uint64_t rows);
+/* Requests each missing page on the path to `key` with the pages around it, where its commit has put other leaves. */
+void leaf_prefetch_group(const struct map_read *read, MDB_txn *txn, const char *table, struct slice key);
 /* Reads the table's leaves in the stretch of the file that begins at `*at_bytes`, and advances that. Returns whether
  * another stretch follows. A file of up to `whole_bytes_max` is requested as a whole instead. */
 bool leaf_read_stretch(const struct map_read *read, MDB_txn *txn, const char *table, uint64_t whole_bytes_max,

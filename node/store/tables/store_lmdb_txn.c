@@ -297,6 +297,9 @@ static int find_from(struct lmdb_txn *t, enum txn_table table, MDB_val *key, MDB
 static int seek_row(struct lmdb_txn *t, enum txn_table table, MDB_val key, struct slice *ret_key,
                     struct slice *ret_stored) {
     MDB_val row;
+    if (t->base.groups_leaves) {
+        leaf_prefetch_group(&t->read, t->txn, txn_table_name(table), to_slice(key));
+    }
     TRY(find_from(t, table, &key, &row));
     *ret_key = to_slice(key);
     t->seeks[table]++;

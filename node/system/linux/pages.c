@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #ifndef MADV_POPULATE_READ
@@ -28,6 +29,11 @@ bool sys_page_is_absent(const void *at) {
 
 void sys_page_prefetch(const void *at) {
     (void)madvise(page_of(at), 1, MADV_WILLNEED);
+}
+
+uint64_t sys_pages_read_count(void) {
+    struct rusage usage;
+    return getrusage(RUSAGE_THREAD, &usage) == 0 ? (uint64_t)usage.ru_inblock : 0;
 }
 
 /* The kernel evicts only whole folios, of up to 2 MiB. It splits one when a mapped part of it is declared cold. */

@@ -17,6 +17,10 @@ void sys_page_prefetch(const void *at) {
     (void)at;
 }
 
+uint64_t sys_pages_read_count(void) {
+    return 0;
+}
+
 void sys_pages_isolate(const void *at, size_t size) {
     (void)at, (void)size;
 }

@@ -292,6 +292,7 @@ SMALL, LARGE = Setup("small"), Setup("large")
 WITH_MINIO = (*COPIES, "minio")
 DISK = Setup("disk", nodes=1, has_hard_disks=True)
 DISKS = Setup("disks", has_hard_disks=True)
+READERS = dataclasses.replace(DISKS, name="readers")
 REBUILD = Setup("rebuild", nodes=4, arcs=64, has_hard_disks=True, file_limit_mib=16)
 SMALL_REBUILD = dataclasses.replace(REBUILD, name="small rebuild")
 EXPOSURE = exposure_cases()
@@ -328,6 +329,7 @@ CASES = {
     "disk-mixed": Case("One hard disk, four files at once", disks.interleaved, (*WITH_MINIO, "rsync"), DISK),
     "disk-aged": Case("One hard disk, after removals", disks.aged, COPIES, DISK),
     "disks": Case("Three nodes with a hard disk each", disks.sequential, (*SHOALS, "minio"), DISKS),
+    "disks-readers": Case("Cold reads from three hard disks", disks.readers, COPIES, READERS),
     "rebuild-small": Case(
         "Four hard disks, a tenth of the data", functools.partial(rebuilds.rebuild, share=0.1), SHOALS, SMALL_REBUILD
     ),

@@ -15,6 +15,7 @@ STREAMS = 4
 QUIET_S = 0.5
 QUIET_STEPS_MAX = 60
 RANDOM_READS = 24
+READERS = 16
 
 
 def settled_counts(system: System) -> list[dict[str, float]]:
@@ -82,6 +83,35 @@ def interleaved(system: System, plan: Plan) -> Rows:
     with concurrent.futures.ThreadPoolExecutor(STREAMS) as pool:
         yield from disk_cost(system, "Four puts", STREAMS * size, lambda: list(pool.map(system.put_file, files)))
     yield from cold_get(system, "Cold get of one", files[0])
+
+
+def readers(system: Shoal, plan: Plan) -> Rows:
+    """Other cold reads, all through one node."""
+
+    def rate(size: int, work: Callable[[], object]) -> float:
+        meter.evict(system.pids, system.data)
+        return size / 1e6 / timed(work)
+
+    size = plan.scaled(FILE_MIB // READERS) * MIB
+    files = [new_file(system, f"reader-{n}", size) for n in range(READERS)]
+    for file in files:
+        system.put_file(file)
+    size *= READERS
+    with concurrent.futures.ThreadPoolExecutor(READERS) as pool:
+        yield f"{READERS} gets at once, MB/s", rate(size, lambda: list(pool.map(system.get_file, files)))
+
+    file = new_file(system, "readers", size)
+    system.s3("upload", file.name, STREAMS, file)
+    yield "S3, one stream, MB/s", rate(size, lambda: system.s3("download", file.name, 1, file))
+    yield "S3, four streams, MB/s", rate(size, lambda: system.s3("download", file.name, STREAMS, file))
+    count = STREAMS * RANDOM_READS
+    arguments = "ranges", file.name, STREAMS, count, MIB, file
+    yield "S3, random ranges of 1 MiB, MB/s", rate(count * MIB, lambda: system.s3(*arguments))
+    yield "Backup, MB/s", rate(2 * size, lambda: system.command("backup", system.folder / "backup"))
+
+    mounted = system.mount() / "large"
+    system.command("put", file, "files/large")
+    yield "Mount, MB/s", rate(size, lambda: system.run("dd", f"if={mounted}", "of=/dev/null", "bs=1M"))
 
 
 def aged(system: Shoal, plan: Plan) -> Rows:

@@ -93,6 +93,9 @@ TARGETS = {
     "Hard disks": [
         Target("disk", "Put, MB for a busy second", "shoal", ">=", 100),
         Target("disk", "Cold get, MB for a busy second", "shoal", ">=", 95),
+        Target("disks", "Cold get, MB for a busy second", "shoal", ">=", 230),
+        Target("disks", "Cold get, MB for a busy second", "coded", ">=", 200),
+        Target("disks", "Cold get, MB/s", "shoal", ">", 1, "minio"),
         Target("disks", "Put, MB/s", "coded", ">=", 100),
         Target("disks", "Put, MB/s", "coded", ">", 1, "minio"),
     ],
