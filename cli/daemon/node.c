@@ -18,6 +18,7 @@
 #include "node/swarm/report.h"
 #include "node/system/power.h"
 #include "node/daemon/datadir.h"
+#include "node/daemon/dir_lock.h"
 #include "node/daemon/disk_needs.h"
 #include "node/daemon/descriptors.h"
 #include "cli/term/format.h"
@@ -202,6 +203,7 @@ static void host_on_signal(void *ctx) {
     if (!h->failed) { /* a deletion that has begun may not have reached the key yet */
         deleted_files_note_stop(&h->deleted, &h->dir);
     }
+    dir_lock_announce_stop(h->dir.lock_fd);
     log_event(&h->log, LOG_NODE, NULL, "received a signal: shutting down");
     notify("STOPPING=1");
     h->deleted.signals = 1;

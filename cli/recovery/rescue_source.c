@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "node/daemon/datadir.h"
+#include "node/daemon/dir_lock.h"
 #include "node/daemon/format_check.h"
 #include "cli/recovery/rescue_internal.h"
 #include "cli/term/command.h"
@@ -233,6 +234,9 @@ static int check_source(struct rescue_source *s) {
 
     if (join_path(path, s->path, s->is_bare ? STORE_LOCK_NAME : DATADIR_LOCK_NAME) == 0) {
         s->lock_fd = open(path, O_RDONLY | O_CLOEXEC);
+    }
+    if (s->lock_fd >= 0) {
+        dir_lock_await_stop(s->lock_fd);
     }
     if (s->lock_fd >= 0 && flock(s->lock_fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         cli_error("%s: a node is running there; stop it first", s->path);

@@ -373,6 +373,7 @@ static int datadir_lock(struct datadir *d) {
     if (d->lock_fd < 0) {
         return datadir_fail_io(d, LOCK_NAME);
     }
+    dir_lock_await_stop(d->lock_fd);
     if (!dir_lock_take(d->lock_fd)) {
         if (errno != EWOULDBLOCK) {
             return datadir_fail_io(d, LOCK_NAME);

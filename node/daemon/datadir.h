@@ -28,6 +28,7 @@ struct datadir {
  * Opens and locks the directory. With `make`, creates a missing one (mode 0700) and its parents. Otherwise creates
  * nothing, and takes no lock in a directory without any file of a node. Call datadir_close() in either case.
  * If others have access to the key or can write to the directory, it makes the node's files private.
+ * It waits for a node that is stopping there.
  *
  * ERR_IN_USE     a node runs in it, or holds files that were deleted from it
  * ERR_NOT_FOUND  it is missing, and `make` is false

@@ -15,6 +15,10 @@ enum dir_lock_state {
 
 /* Locks the open lock file until it is closed. Does not wait, and sets errno on failure. */
 bool dir_lock_take(int fd);
+/* Records in the locked file, after the line with the process id, that this node has begun a planned stop. */
+void dir_lock_announce_stop(int fd);
+/* Waits, for a limited time, while a node that has announced its stop holds the lock on this open file. */
+void dir_lock_await_stop(int fd);
 /* Finds out whether a node has locked the directory. It takes no lock. */
 enum dir_lock_state dir_lock_test(const char *dir);
 
