@@ -622,7 +622,7 @@ static bool examine_disks(struct setup *s) {
         return false;
     }
     for (size_t i = 0; i < s->disk_count; i++) {
-        if (!setup_disk_examine(s->disks, i, s->mount_points[i], s->replaces)) {
+        if (!setup_disk_examine(s->disks, i, s->mount_points[i])) {
             return false;
         }
         if (!suits_disk(s, &s->disks[i])) {

@@ -61,6 +61,7 @@ static const char *read_mount_point(const char *given, struct setup_disk *out) {
     }
     (void)snprintf(out->data, sizeof(out->data), "%.*s/shoal", (int)strlen(path), out->chunks);
     memcpy(out->name, name, strlen(name) + 1);
+    out->device = st.st_dev;
     out->storage = sys_storage_of(AT_FDCWD, path);
     return NULL;
 }
@@ -88,33 +89,25 @@ static bool find_sharing_disk(const struct setup_disk *disks, size_t count, char
     return is_found;
 }
 
-/* An earlier release may have put a node there. Its setup and its replacement must still work, also on a new system
- * disk. */
-static bool check_own_space(const struct setup_disk *disks, size_t count, const char *mount_point, bool is_replaced) {
+/* Such nodes work, and scripts for release 0.6.0 set them up, so this is no error. */
+static void warn_of_shared_space(const struct setup_disk *disks, size_t count, const char *mount_point) {
     char other[SETUP_NAME_SIZE];
-    if (!find_sharing_disk(disks, count, other)) {
-        return true;
-    }
-    const bool had_node = is_replaced || has_files(disks[count].data) || has_files(disks[count].chunks);
-    if (had_node || disks[count].storage.has_quota) {
-        cli_warning("--disk %s is on the same file system or pool as the disk %s, so their nodes "
-                    "fail together",
+    if (find_sharing_disk(disks, count, other)) {
+        cli_warning("--disk %s is on the same file system or pool as the disk %s, so their nodes fail together",
                     mount_point, other);
-        return true;
     }
-    cli_error("--disk %s: it is on the same file system or pool as the disk %s, so it adds neither space nor safety; "
-              "leave it out",
-              mount_point, other);
-    return false;
 }
 
-bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *mount_point, bool is_replaced) {
+bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *mount_point) {
     struct setup_disk *disk = &disks[count];
     const char *problem = read_mount_point(mount_point, disk);
     for (size_t i = 0; !problem && i < count; i++) {
-        if (strcmp(disks[i].data, disk->data) == 0) {
-            problem = "an earlier --disk is the same file system; give each disk once";
-        } else if (strcmp(disks[i].name, disk->name) == 0) {
+        if (disks[i].device == disk->device) {
+            cli_error("--disk %s: it is on the same file system or pool as the disk %s; give each disk once",
+                      mount_point, disks[i].name);
+            return false;
+        }
+        if (strcmp(disks[i].name, disk->name) == 0) {
             problem = "an earlier --disk ends with the same name; rename one of the mount points";
         }
     }
@@ -122,9 +115,7 @@ bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *moun
         cli_error("--disk %s: %s", mount_point, problem);
         return false;
     }
-    if (!check_own_space(disks, count, mount_point, is_replaced)) {
-        return false;
-    }
+    warn_of_shared_space(disks, count, mount_point);
     return setup_system_check_dir(disk->chunks);
 }
 

@@ -18,12 +18,13 @@ struct setup_disk {
     char name[SETUP_INSTANCE_MAX + 1];  /* of its instance: the last part of the mount point */
     char data[NODE_SOCKET_PATH_SIZE];   /* the data directory without an SSD */
     char chunks[NODE_SOCKET_PATH_SIZE]; /* the chunks with one */
+    dev_t device;
     struct sys_storage storage;
 };
 
 /* Fills in disks[count] for a mount point, and checks it against the disks before it and those of other services.
  * Changes nothing. */
-bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *mount_point, bool is_replaced);
+bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *mount_point);
 /* Checks that the node in `dir` uses this disk, or that a new one may be created there. `is_replaced` allows a service
  * to have lost its data. Changes nothing. */
 bool setup_disk_check(const struct setup_disk *disk, const struct setup_system *s, const char *dir, bool is_replaced);

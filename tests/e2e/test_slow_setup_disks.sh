@@ -89,6 +89,17 @@ swap_disk() { # NAME
     mount_new "/mnt/$1"
 }
 
+warns_of_sharing() { # WHAT OTHER-DISK OPTION...: it also removes both nodes
+    local what=$1 other=$2
+    shift 2
+    expect 0 "$what" shoal setup --listen 127.0.0.1:7440 "$@"
+    said_once "warning: .* same file system or pool as the disk $other," "$what" "$work/stderr"
+    wait_for 60 "$what: both nodes run" shows '[.members[] | select(.alive)] | length == 2'
+    stop_services
+    readlink /etc/shoal/disks/* | xargs rm -r
+    rm -rf /etc/shoal /etc/systemd/system/shoal* /etc/systemd/system/*.wants/shoal*
+}
+
 for name in ssd d1 d2 d3 e1 other/d1; do mount_new "/mnt/$name"; done
 mkdir /mnt/bare
 
@@ -105,15 +116,20 @@ refused 2 'omit --instance' "a disk and an instance" shoal setup --disk /mnt/d1 
 mkdir /mnt/bound /mnt/layered /mnt/other/d1/up /mnt/other/d1/work
 mount --bind /mnt/other/d1/up /mnt/bound
 refused 1 'same file system or pool as the disk d1' "a bind mount" shoal setup --disk /mnt/other/d1 --disk /mnt/bound
+is_empty /etc/shoal || fail "a refused bind mount has got a configuration"
+expect 0 "an earlier disk" shoal setup --arcs 1 --listen 127.0.0.1:7440 --disk /mnt/other/d1
+warns_of_sharing "a part of an earlier disk" d1 --disk /mnt/bound
 if mount -t overlay -o lowerdir=/mnt/bare,upperdir=/mnt/other/d1/up,workdir=/mnt/other/d1/work none /mnt/layered; then
-    refused 1 'same file system or pool' "an overlay" shoal setup --disk /mnt/other/d1 --disk /mnt/layered
+    warns_of_sharing "an overlay" d1 --arcs 1 --disk /mnt/other/d1 --disk /mnt/layered
     umount /mnt/layered
 fi
 if mount_btrfs /mnt/pool s1 s2; then
-    refused 1 'same file system or pool' "two subvolumes" shoal setup --disk /mnt/pool/s1 --disk /mnt/pool/s2
+    warns_of_sharing "two subvolumes" s1 --arcs 1 --disk /mnt/pool/s1 --disk /mnt/pool/s2
 fi
-if mount_mergerfs /mnt/union /mnt/d2:/mnt/d3 partial; then
-    refused 1 'same file system or pool' "a branch of mergerfs" shoal setup --disk /mnt/union --disk /mnt/d3
+mount_new /mnt/branch
+mkdir /mnt/other/d1/pooled /mnt/branch/pooled
+if mount_mergerfs /mnt/union /mnt/other/d1/pooled:/mnt/branch/pooled partial,allow_other; then
+    warns_of_sharing "a branch of mergerfs" union --arcs 1 --disk /mnt/union --disk /mnt/branch
 fi
 if mount_exfat /mnt/stick; then
     refused 1 'lacks file permissions' "a second disk with exFAT" shoal setup --disk /mnt/d1 --disk /mnt/stick
@@ -157,7 +173,6 @@ done
 
 mkdir /mnt/d2/part
 mount --bind /mnt/d2/part /mnt/bound
-refused 1 'same file system or pool as the disk d2' "a part of an earlier disk" shoal setup --disk /mnt/bound
 mkdir /mnt/bound/chunks
 ln -s /mnt/bound /etc/shoal/disks/older
 expect 0 "an existing node may share its disk" shoal setup --disk /mnt/d2
