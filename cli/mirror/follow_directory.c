@@ -129,7 +129,19 @@ static struct directory_watch *add_watch(struct directory_follower *f, const cha
     return watch;
 }
 
-static void watch_children(struct directory_follower *f, const struct directory_watch *watch) {
+/* A rename publishes a complete file, and so does the rename of a directory above it. */
+static void note_renamed(struct directory_follower *f, DIR *directory, const char *name) {
+    struct stat st;
+    if (fstatat(dirfd(directory), name, &st, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(st.st_mode)) {
+        return;
+    }
+    const struct file_sample sample = {(uint64_t)st.st_size, (int64_t)metadata_time_of(&st.st_mtim)};
+    (void)mirror_lock(f->mirror);
+    closed_files_add(&f->mirror->closed, st.st_ino, sample, sys_boot_ms());
+    mirror_unlock(f->mirror);
+}
+
+static void watch_children(struct directory_follower *f, const struct directory_watch *watch, bool is_renamed) {
     const struct stat st = {.st_dev = watch->device, .st_ino = watch->inode};
     char path[FULL_PATH_SIZE];
     const struct dirent *child;
@@ -141,6 +153,9 @@ static void watch_children(struct directory_follower *f, const struct directory_
     }
     const bool is_of_node = node_guard_matches(&f->guard, dirfd(directory), &st);
     while (!is_of_node && (child = readdir(directory))) {
+        if (is_renamed) {
+            note_renamed(f, directory, child->d_name);
+        }
         const bool may_be_directory = child->d_type == DT_DIR || child->d_type == DT_UNKNOWN;
         if (may_be_directory && strcmp(child->d_name, ".") != 0 && strcmp(child->d_name, "..") != 0) {
             child_path(watch, child->d_name, path);
@@ -151,11 +166,11 @@ static void watch_children(struct directory_follower *f, const struct directory_
 }
 
 /* Returns whether the directory had no watch. The end of the table is the queue of the walk. */
-static bool watch_tree(struct directory_follower *f, const char *path) {
+static bool watch_tree(struct directory_follower *f, const char *path, bool is_renamed) {
     f->walk++;
     const struct directory_watch *first = add_watch(f, path);
     for (const struct directory_watch *at = first; at && !interrupt_came(f->mirror->stop_fd); at = at->hh.next) {
-        watch_children(f, at);
+        watch_children(f, at, is_renamed);
     }
     return first != NULL;
 }
@@ -189,7 +204,7 @@ static void restart(struct directory_follower *f) {
     f->fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
     if (f->fd < 0) {
         note_failure(f, errno);
-    } else if (!watch_tree(f, "")) {
+    } else if (!watch_tree(f, "", false)) {
         f->lacks_watches = true;
     }
     f->restarted_ms = sys_boot_ms();
@@ -235,7 +250,7 @@ static void child_changed(struct directory_follower *f, const char *path, uint32
     if (mask & IN_MOVE) {
         unwatch_tree(f, path);
     }
-    is_deep |= watch_tree(f, path);
+    is_deep |= watch_tree(f, path, (mask & IN_MOVED_TO) != 0);
     mirror_mark(f->mirror, is_deep ? MARK_TREE : MARK_ENTRY, path);
 }
 

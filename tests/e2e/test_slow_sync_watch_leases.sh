@@ -14,8 +14,8 @@ at_end() {
 
 # The files belong to another user. Descriptor 3 is the unfinished dump.
 start_during_dump() { # NAME DIRECTORY CAPABILITIES
-    mkdir -p "$2"
-    for name in dump idle recent grown edited; do cp complete "$2/$name"; done
+    mkdir -p "$2/site/deep"
+    for name in dump idle recent grown edited site/deep/page; do cp complete "$2/$name"; done
     chown -R 12345 "$2"
     shoal 1 sync "$1" "$1/" >/dev/null || fail 'no first copy'
     exec 3>"$2/dump"
@@ -48,6 +48,13 @@ random_file complete 300000
 
 start_during_dump foreign foreign -all
 copies_closed_files foreign
+mkdir -p next/deep
+echo short >next/deep/page
+chown -R 12345 next
+mv foreign/site previous
+mv next foreign/site
+arrives foreign/site/deep/page
+expect 0 'a renamed directory releases only its own files' same 1 foreign/dump complete
 exec 3>&-
 arrives foreign/dump
 stop foreign
