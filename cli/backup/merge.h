@@ -17,6 +17,9 @@ struct histories {
      * grant that it did not have, unless that is accepted. */
     bool is_reclaim, accepts_grants;
     bool keeps_era; /* the swarm's revisions need not rise */
+    /* With is_reclaim: whether a missing S3 key of that age was removed on purpose. */
+    bool (*was_revoked)(void *ctx, uint64_t created_ms);
+    void *ctx;
 
     /* The remaining members start as zeros. */
     struct load_sender sender;

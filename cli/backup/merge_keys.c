@@ -211,6 +211,9 @@ static int merge_missing_key(struct histories *h, const char *name, json_t *pres
     } else if (is_named(h->added_keys, name)) {
         histories_note(h, NOTE_ADDED, "key", name, "with %s", rights);
         rc = store_key(h, &key, 0);
+    } else if (h->is_reclaim && h->was_revoked(h->ctx, key.created_ms)) {
+        histories_note(h, NOTE_LEFT_OUT, "key", name, "it was revoked; --add-keys %s brings it back, with %s", name,
+                       rights);
     } else {
         histories_note(h, NOTE_LEFT_OUT, "key", name, "with %s; unless it was revoked, merge with --add-keys %s",
                        rights, name);

@@ -15,6 +15,7 @@
 #include "crypto/minmax.h"
 #include "dht/ring.h"
 #include "node/base/s3_config.h"
+#include "node/base/time_units.h"
 #include "node/wire/fs.h"
 
 #define INDEX_MASK (SHOAL_ERA_START(1) - 1) /* of a revision: the index of its log entry */
@@ -461,6 +462,14 @@ static void sift_bucket(struct sift *s, const struct catalog_item *bucket) {
     if (class == ITEM_SELECTED) {
         select_item(s, bucket);
     }
+}
+
+/* A key's time is rounded down, so the evidence must hold for both ends of that second. */
+bool sift_was_revoked(void *sift, uint64_t created_ms) {
+    const struct sift *s = sift;
+    const struct fate_item earliest = {.position = space_position(S3_CONFIG_SPACE), .stored_ms = created_ms};
+    const struct fate_item latest = {.position = earliest.position, .stored_ms = created_ms + MS_PER_SECOND};
+    return fate_of(&s->evidence, &earliest) == FATE_REMOVED && fate_of(&s->evidence, &latest) == FATE_REMOVED;
 }
 
 static void select_access_row(struct sift *s, const struct catalog_item *row) {

@@ -47,5 +47,7 @@ int sift_verify(struct sift *s);
 void sift_release(struct sift *s);
 /* After sift_select: the fate of a change at this position, whose time is unknown. */
 enum fate sift_fate_at(const struct sift *s, uint64_t position);
+/* Whether no loss can explain that the swarm lacks an S3 key with this creation time. */
+bool sift_was_revoked(void *sift, uint64_t created_ms);
 
 #endif

@@ -19,6 +19,8 @@ static int merge_selected(struct reclaim_run *r, struct sift *s) {
                           .added_keys = s->state->superseded_ms == 0 ? r->options.added_keys : NULL,
                           .dry_run = !r->options.yes,
                           .is_reclaim = true,
+                          .was_revoked = sift_was_revoked,
+                          .ctx = s,
                           .accepts_grants = r->options.accepts_grants,
                           .keeps_era = is_ahead || s->counts[ITEM_SELECTED] == 0};
     const int rc = histories_merge(&h);
