@@ -260,6 +260,7 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
         return false;
     }
     repair_lost_review(r, group);
+    repair_order_hasten(&r->groups[group], index);
     if (r->groups[group].audit != AUDIT_NONE) {
         return false;
     }
@@ -293,8 +294,8 @@ static bool is_pulling(const struct repair *r) {
 }
 
 static bool queue_has_waited(const struct repair *r, uint64_t ms) {
-    for (uint8_t rank = 0; rank < REPAIR_RANKS; rank++) {
-        const struct repair_item *first = TAILQ_FIRST(&r->missing[rank]);
+    for (size_t i = 0; i < REPAIR_QUEUES; i++) {
+        const struct repair_item *first = TAILQ_FIRST(&r->missing[i]);
         if (first && awaits_pull(first) && clock_now_ms(r->chunks->params.clock) >= first->queued_ms + ms) {
             return true;
         }
@@ -337,8 +338,8 @@ int repair_new(struct chunks *c) {
     r->magic = REPAIR_MAGIC;
     r->chunks = c;
     TAILQ_INIT(&r->ready);
-    for (uint8_t rank = 0; rank < REPAIR_RANKS; rank++) {
-        TAILQ_INIT(&r->missing[rank]);
+    for (size_t i = 0; i < REPAIR_QUEUES; i++) {
+        TAILQ_INIT(&r->missing[i]);
     }
     TAILQ_INIT(&r->queued);
     for (uint32_t i = 0; i < REPAIR_PULLS; i++) {

@@ -11,6 +11,7 @@
 #define REPAIR_CHECKS 64
 #define REPAIR_PULLS 96 /* Most of them wait for a commit; see repair_pull.c. */
 #define REPAIR_RANKS (ROUTE_NODES_MAX + 1)
+#define REPAIR_QUEUES (2 * REPAIR_RANKS)
 #define REPAIR_BACKOFF_MIN_MS 500
 #define REPAIR_BACKOFF_MAX_MS 16000
 #define REPAIR_REFS 16   /* references of one chunk that are read at once */
@@ -65,6 +66,7 @@ struct repair_item {
     bool distrusted;    /* it may have been stored here before the chunk store was recreated */
     bool counted;       /* in the counts of missing chunks */
     bool untried;       /* an audit has made it, and no pull has begun */
+    bool can_wait;      /* MISSING: the promotion of the local learner does not depend on it */
     uint64_t queued_ms; /* MISSING: since when it has waited for a pull */
 
     /* repair_check.c */
@@ -215,8 +217,8 @@ struct repair {
     uint32_t paused_count;
     struct repair_rate rate;
     struct item_list ready;
-    struct item_list missing[REPAIR_RANKS]; /* by the rank of the item's group */
-    struct repair_group *groups;            /* NULL until the first replica is known */
+    struct item_list missing[REPAIR_QUEUES]; /* see repair_order_queue */
+    struct repair_group *groups;             /* NULL until the first replica is known */
     uint32_t group_count;
     struct group_list queued;
     struct check check;
@@ -264,6 +266,10 @@ void repair_group_suspend(struct repair *r, uint32_t group);
 /* repair_order.c */
 /* Updates the group's rank, and moves its items to the queue of that rank. */
 void repair_order_rank(struct repair *r, struct repair_group *g);
+struct item_list *repair_order_queue(const struct repair_item *it); /* of a MISSING item */
+void repair_order_add(struct repair_item *it);
+/* The group's leader waits for the chunks that were referenced up to `index`. */
+void repair_order_hasten(struct repair_group *g, uint64_t index);
 /* Returns the queued group with the lowest rank, or NULL. */
 struct repair_group *repair_order_next_audit(const struct repair *r);
 /* Whether a new window should wait for further groups, because the pulls have enough work. */

@@ -61,7 +61,7 @@ void repair_item_detach(struct repair_item *it) {
     } else if (it->state == ITEM_READY) {
         TAILQ_REMOVE(&r->ready, it, link);
     } else if (it->state == ITEM_MISSING) {
-        TAILQ_REMOVE(&r->missing[r->groups[it->group].rank], it, link);
+        TAILQ_REMOVE(repair_order_queue(it), it, link);
     }
 }
 
@@ -186,7 +186,7 @@ void repair_item_missing(struct repair_item *it) {
     repair_item_recount(it); /* A failed pull may have found that the chunk was acknowledged. */
     repair_item_enter(it, ITEM_MISSING);
     it->queued_ms = clock_now_ms(it->repair->chunks->params.clock);
-    TAILQ_INSERT_TAIL(&it->repair->missing[g->rank], it, link);
+    repair_order_add(it);
 }
 
 void repair_item_wait(struct repair_item *it, uint64_t ms) {

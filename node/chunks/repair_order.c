@@ -3,11 +3,15 @@
  * The groups with the fewest copies on other nodes go first: they get the window, the free rows of the table and the
  * pulls. Others use what remains, so a chunk that cannot be fetched holds up no other group.
  *
+ * Within a rank, the chunks that a learner needs for its vote go before those that clients have added since. Writers
+ * send new chunks only to voters, so each one that a learner fetches also costs a read at its source.
+ *
  * A group that may take no more space (rebuild_space.h) is paused. It gives up its items, which would otherwise fill
  * the table for as long as the space is short, and a new audit finds them again. */
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
+#include "node/groups/placement/background.h"
 #include "node/groups/placement/rebuild_space.h"
 
 #define REVIEW_MS 1000
@@ -30,6 +34,34 @@ static uint8_t count_other_copies(const struct chunks *c, uint32_t group) {
     return copies;
 }
 
+static struct item_list *queue_at(const struct repair_item *it, uint8_t rank) {
+    return &it->repair->missing[2 * rank + it->can_wait];
+}
+
+struct item_list *repair_order_queue(const struct repair_item *it) {
+    return queue_at(it, it->repair->groups[it->group].rank);
+}
+
+/* A learner that only takes over a copy gets no such help, because its vote ends that of a node with all chunks. */
+void repair_order_add(struct repair_item *it) {
+    const struct chunks *c = it->repair->chunks;
+    const bool restores =
+        background_purpose(c->params.groups, it->group, groups_self(c->params.groups)) == PACE_RESTORE;
+    it->can_wait = restores && it->index != FOUND_BY_AUDIT && repair_is_learner(c, it->group);
+    TAILQ_INSERT_TAIL(repair_order_queue(it), it, link);
+}
+
+void repair_order_hasten(struct repair_group *g, uint64_t index) {
+    struct repair_item *it;
+    TAILQ_FOREACH(it, &g->items, group_link) {
+        if (it->state == ITEM_MISSING && it->can_wait && it->index <= index) {
+            TAILQ_REMOVE(repair_order_queue(it), it, link);
+            it->can_wait = false;
+            TAILQ_INSERT_TAIL(repair_order_queue(it), it, link);
+        }
+    }
+}
+
 void repair_order_rank(struct repair *r, struct repair_group *g) {
     const uint8_t rank = count_other_copies(r->chunks, number_of(r, g));
     struct repair_item *it;
@@ -39,8 +71,8 @@ void repair_order_rank(struct repair *r, struct repair_group *g) {
     }
     TAILQ_FOREACH(it, &g->items, group_link) {
         if (it->state == ITEM_MISSING) {
-            TAILQ_REMOVE(&r->missing[g->rank], it, link);
-            TAILQ_INSERT_TAIL(&r->missing[rank], it, link);
+            TAILQ_REMOVE(queue_at(it, g->rank), it, link);
+            TAILQ_INSERT_TAIL(queue_at(it, rank), it, link);
         }
     }
     g->rank = rank;
@@ -105,9 +137,9 @@ static void resume_group(struct repair *r, struct repair_group *g) {
 }
 
 static struct repair_item *first_missing(const struct repair *r) {
-    for (uint8_t rank = 0; rank < REPAIR_RANKS; rank++) {
-        if (!TAILQ_EMPTY(&r->missing[rank])) {
-            return TAILQ_FIRST(&r->missing[rank]);
+    for (size_t i = 0; i < REPAIR_QUEUES; i++) {
+        if (!TAILQ_EMPTY(&r->missing[i])) {
+            return TAILQ_FIRST(&r->missing[i]);
         }
     }
     return NULL;
@@ -151,6 +183,9 @@ void repair_order_fire(struct timer *t) {
         }
         if (g->audit != AUDIT_NONE || !TAILQ_EMPTY(&g->items)) {
             repair_order_rank(r, g);
+        }
+        if (!repair_is_learner(r->chunks, group)) {
+            repair_order_hasten(g, UINT64_MAX);
         }
     }
     repair_work(r);
