@@ -3,24 +3,41 @@
 
 #include "crypto/minmax.h"
 
-#define LINGER_MS 50        /* A client that waits for each response sends its next request within this time. */
+#define LINGER_MS 50 /* A client that waits for each response sends its next request within this time. */
+#define STREAK_MS_MAX (PACE_PERIOD_MS / 2)
 #define RESTORING_MS 1000   /* The same for the fetches of a rebuild, which come in bursts. */
 #define POLL_MS 20          /* Clients may become idle at any moment. */
 #define MOVE_GAP_MS 50      /* A move costs three entries in the log, and a snapshot. */
-#define OPEN_PARTS 4        /* Work of any length may start in this part of its share. */
+#define OPEN_PARTS 3        /* Work of any length may start in this part of its share. */
 #define SUBSTANTIAL_PARTS 8 /* Waits count as a limit once they fill this part of a period. */
 #define LIMIT_SHOWN_MS (2 * PACE_PERIOD_MS)
 
-/* The time is a little less than a half and an eighth, because clients also lose some to the changes of the groups. */
+/* Some shares are a little less than a half and an eighth, because clients also lose time to the changes of groups. */
 static const struct {
     uint64_t time_percent, bytes_percent; /* of a period */
     enum pace_limit limit;
 } shares[] = {
-    [PACE_RESTORE] = {45, 50, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, 10, PACE_LIMIT_REBALANCE_SHARE}};
+    [PACE_RESTORE] = {50, 45, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, 10, PACE_LIMIT_REBALANCE_SHARE}};
+
+/* Writers that wait for the disk of another node look idle here, and more work would prolong their wait. A pause
+ * therefore counts only once it has outlasted the activity before it. */
+static void extend_streak(struct pace *p, uint64_t now_ms) {
+    const uint64_t gap_ms = now_ms - p->logs_used_ms;
+    if (gap_ms <= LINGER_MS) {
+        p->logs_streak_ms = MIN(p->logs_streak_ms + gap_ms, STREAK_MS_MAX);
+    } else {
+        p->logs_streak_ms -= MIN(gap_ms - LINGER_MS, p->logs_streak_ms);
+    }
+    p->logs_used_ms = now_ms;
+    p->used_until_ms[PACE_OF_LOGS] += p->logs_streak_ms;
+}
 
 void pace_note_clients(struct pace *p, uint64_t now_ms, enum pace_store store, uint64_t bytes) {
     p->used_until_ms[store] = now_ms + LINGER_MS;
     p->client_bytes += bytes;
+    if (store == PACE_OF_LOGS) {
+        extend_streak(p, now_ms);
+    }
 }
 
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */

@@ -44,7 +44,8 @@ struct pace {
     struct throttle limit; /* the operator's */
     bool has_priority;     /* the operator's: only `limit` applies */
 
-    uint64_t used_until_ms[PACE_STORES]; /* by clients */
+    uint64_t used_until_ms[PACE_STORES];   /* by clients */
+    uint64_t logs_used_ms, logs_streak_ms; /* the last use, and how much longer they have been used than idle */
     uint64_t restoring_until_ms;
     uint64_t next_move_ms;
 

@@ -45,7 +45,7 @@ TEST(beside_clients_each_purpose_gets_its_share) {
     (void)state;
     assert_int_equal(run_period(&l, PACE_REBALANCE), STEPS / 10);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms), PACE_LIMIT_REBALANCE_SHARE);
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 45 / 100);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS / 2);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms), PACE_LIMIT_RESTORE_SHARE);
     assert_int_equal(pace_limited_by(&l.pace, l.now_ms + 3 * PACE_PERIOD_MS), PACE_LIMIT_NONE);
 }
@@ -55,22 +55,32 @@ TEST(clients_of_another_disk_cost_nothing) {
     (void)state;
     assert_int_equal(run_period(&l, PACE_RESTORE), STEPS);
     l.delays_logs = true;
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 45 / 100);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS / 2);
+}
+
+TEST(a_stall_of_busy_writers_is_no_idle_time) {
+    struct load l = {.has_clients = true, .store = PACE_OF_LOGS, .delays_logs = true};
+    (void)state;
+    (void)run_period(&l, PACE_REBALANCE);
+    l.has_clients = false;
+    assert_in_range(run_period(&l, PACE_REBALANCE), STEPS / 2, STEPS * 6 / 10);
+    pace_note_clients(&l.pace, l.now_ms, PACE_OF_LOGS, 0);
+    assert_int_equal(run_period(&l, PACE_REBALANCE), STEPS);
 }
 
 TEST(long_work_starts_early_enough_but_is_never_shut_out) {
-    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .lasts_ms = PACE_PERIOD_MS / 4};
+    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .lasts_ms = PACE_PERIOD_MS / 10};
     (void)state;
-    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 20 / 100);
+    assert_int_equal(run_period(&l, PACE_RESTORE), STEPS * 4 / 10);
     l.lasts_ms = PACE_PERIOD_MS;
-    assert_in_range(run_period(&l, PACE_RESTORE), STEPS / 10, STEPS / 8);
+    assert_in_range(run_period(&l, PACE_RESTORE), STEPS / 6, STEPS / 6 + 1);
     l.has_clients = false;
     l.now_ms += PACE_PERIOD_MS;
     assert_int_equal(run_period(&l, PACE_RESTORE), STEPS);
 }
 
 TEST(a_rebuild_gets_its_share_of_the_bytes_beside_a_stream) {
-    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .client_bytes = 3 * MIB / 4};
+    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .client_bytes = 3 * MIB / 4 * 55 / 45};
     (void)state;
     assert_in_range(run_period(&l, PACE_RESTORE), STEPS * 3 / 4 - 1, STEPS * 3 / 4 + 1);
 }
