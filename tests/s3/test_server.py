@@ -167,6 +167,14 @@ def test_all_threads_see_a_change_at_once_and_share_their_metrics(swarm, s3, buc
     gateway.stop()
 
 
+def test_a_successor_waits_for_the_notice_of_a_stop(swarm):
+    gateway = swarm.start_gateway()
+    wait_for("the gateway is healthy", lambda: gateway.raw("GET", "/_shoal/health", key=None).status == 200)
+    gateway.process.terminate()
+    swarm.start_gateway("--listen", gateway.host).stop()
+    assert gateway.process.wait() == 0
+
+
 def test_a_stop_lets_an_upload_finish(swarm, s3, bucket):
     gateway = swarm.start_gateway()
     with gateway.connect() as idle, gateway.connect() as upload:

@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netdb.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -13,6 +14,8 @@
 
 #define HOST_SIZE 256
 #define PORT_MAX 65535
+#define IN_USE_WAIT_MS 3000 /* A gateway that is stopping keeps its port while it gives notice (gateway_stop.c). */
+#define IN_USE_POLL_MS 50
 /* Limits a connection's unsent bytes in the kernel, which would buffer megabytes for a client that does not read. */
 #define UNSENT_MAX (256 * 1024)
 
@@ -130,6 +133,10 @@ int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HT
     }
 
     int fd = listen_at(found, address);
+    for (int waited_ms = 0; fd == -EADDRINUSE && waited_ms < IN_USE_WAIT_MS; waited_ms += IN_USE_POLL_MS) {
+        (void)poll(NULL, 0, IN_USE_POLL_MS);
+        fd = listen_at(found, address);
+    }
     freeaddrinfo(found);
     if (fd < 0) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "cannot listen on %.200s: %s; choose another address with --listen",
