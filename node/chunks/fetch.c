@@ -860,9 +860,15 @@ static void try_first_source(struct fetch *x) {
     advance(x);
 }
 
+static bool follows_plans(const struct fetch *x) {
+    const struct chunk_range range = x->trusted.range;
+    const bool is_short = range.end - range.start < MIN(x->trusted.stored_size / 2, STRIPE_RANGE_MIN);
+    return is_read(x->purpose) && !is_short;
+}
+
 /* A read before the end of the preload would disturb the order of the disk's requests. Every preload has a timeout. */
 static void start_if_loaded(struct fetch *x) {
-    const struct stripe_plan *plan = is_read(x->purpose) ? stripe_plan_find(x->chunks, &x->digest) : NULL;
+    const struct stripe_plan *plan = follows_plans(x) ? stripe_plan_find(x->chunks, &x->digest) : NULL;
     x->awaits_preload = plan && plan->loading > 0;
     if (x->awaits_preload) {
         return;

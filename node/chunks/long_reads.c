@@ -3,10 +3,9 @@
 #include "node/base/time_units.h"
 #include "node/chunks/internal.h"
 
-#define STRIPES_AHEAD 6                 /* for all readers of this node together */
-#define SLOW_DISK_MIB_US 4000           /* A disk of more than 260 MB/s needs no help. */
-#define RANGE_MIN (CHUNK_PLAIN_MAX / 2) /* A peer would send a whole chunk for each shorter one. */
-#define SERIES_REQUESTS 4               /* So many adjacent requests suggest that more will follow. */
+#define STRIPES_AHEAD 6       /* for all readers of this node together */
+#define SLOW_DISK_MIB_US 4000 /* A disk of more than 260 MB/s needs no help. */
+#define SERIES_REQUESTS 4     /* So many adjacent requests suggest that more will follow. */
 #define IDLE_MS 2000
 
 static uint64_t stripe_bytes(const struct chunks *c) {
@@ -46,8 +45,18 @@ static void sample_disk(const struct chunks *c, struct long_read *r, struct fetc
     const uint64_t busy_us = c->stripes.disk_busy_us - r->sample.busy_before_us;
     const uint64_t mib_us = r->sample.disk_us * CHUNK_PLAIN_MAX / r->sample.disk_bytes;
     const bool is_limit = mib_us >= SLOW_DISK_MIB_US && 2 * busy_us >= elapsed_us;
-    r->disk_mib_us = is_limit ? mib_us : 0;
+    const struct disk_speed speed = {mib_us, r->sample.disk_us / r->sample.chunks};
+    r->disk = is_limit ? speed : (struct disk_speed){0};
     begin_sample(c, r);
+}
+
+void long_reads_measure_again(struct chunks *c, uint64_t file) {
+    for (struct long_read *r = c->stripes.reads; r < c->stripes.reads + LONG_READS_MAX; r++) {
+        if (r->file == file) {
+            r->disk = (struct disk_speed){0};
+            begin_sample(c, r);
+        }
+    }
 }
 
 /* ---- the table of reads ---- */
@@ -120,14 +129,15 @@ static bool cut_stripe(const struct chunks *c, const struct long_read *r, const 
     if (start >= end || start + size > r->fetched_end + lead) {
         return false;
     }
-    *out = (struct stripe){.start = start, .end = MIN(start + size, end), .disk_mib_us = r->disk_mib_us};
+    *out = (struct stripe){
+        .file = r->file, .start = start, .end = MIN(start + size, end), .sources = r->sources, .disk = r->disk};
     return true;
 }
 
 bool long_read_advance(struct chunks *c, const struct fetch *x, const struct read_progress *progress,
                        struct stripe *out) {
     const struct fetch_cost cost = fetch_cost(x);
-    if (progress->range_end - progress->range_start < RANGE_MIN) {
+    if (progress->range_end - progress->range_start < STRIPE_RANGE_MIN) {
         return false;
     }
     struct long_read *r = find_read(c, progress);
@@ -141,18 +151,19 @@ bool long_read_advance(struct chunks *c, const struct fetch *x, const struct rea
     r->start = MIN(r->start, progress->chunk_start);
     r->fetched_end = MAX(r->fetched_end, progress->fetched_end);
     r->read_bytes += MIN(progress->chunk_end, progress->range_end) - MAX(progress->chunk_start, progress->range_start);
+    r->sources = r->sources == 0 ? cost.sources : MIN(r->sources, cost.sources);
     if (cost.disk_us > 0) {
         sample_disk(c, r, cost);
     }
 
     /* A reader that has become too slow to need another stripe in time loses its slot, and is measured again. */
-    const bool is_due = r->disk_mib_us > 0 && cut_stripe(c, r, progress, out);
+    const bool is_due = r->disk.mib_us > 0 && cut_stripe(c, r, progress, out);
     if (is_due || !is_ahead(c, r)) {
         r->until_ms = clock_now_ms(c->params.clock) + IDLE_MS;
     }
     if (is_due) {
         r->announced_end = out->end;
-        out->sources = cost.sources;
+        r->sources = 0;
     }
     return is_due;
 }

@@ -114,7 +114,7 @@ static void measure(struct stripe_source *s, const struct stripe *stripe, const 
     s->state = SOURCE_MEASURING;
     s->measurement.chunk = *chunk;
     s->measurement.began_us = clock_exact_us(s->chunks->params.clock);
-    s->measurement.mib_us_max = stripe->disk_mib_us + stripe->disk_mib_us / 2;
+    s->measurement.mib_us_max = stripe->disk.mib_us + stripe->disk.mib_us / 2;
     preload_request(s->chunks, s->node, chunk, 1, CHUNKS_ATTEMPT_MS, sample_loaded, s);
 }
 

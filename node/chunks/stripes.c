@@ -9,6 +9,8 @@
 /* A source is late once the local disk could have read so much by itself. */
 #define PRELOAD_LATE_MIB 128
 #define FETCH_LATE_MIB 32
+#define SPEEDUP_MAX \
+    8 /* The order of the reads cannot explain more, so the chunks were cached, or the disk was only busy. */
 
 /* The chunks of one stripe that one node is preloading. */
 struct stripe_part {
@@ -16,7 +18,9 @@ struct stripe_part {
     struct chunks *chunks;
     uint32_t node;
     uint64_t first_plan, end_plan; /* of the whole stripe */
+    uint64_t file;
     uint64_t began_ms;
+    uint64_t expected_ms; /* on the local disk, without a preload */
 };
 
 static struct stripe_plan *plan_at(struct chunks *c, uint64_t number) {
@@ -28,7 +32,7 @@ static uint64_t oldest_plan(const struct chunks *c) {
 }
 
 static uint64_t disk_time_ms(const struct stripe *stripe, uint64_t mib) {
-    return MIN(mib * stripe->disk_mib_us / US_PER_MS, CHUNKS_ATTEMPT_MS);
+    return MIN(mib * stripe->disk.mib_us / US_PER_MS, CHUNKS_ATTEMPT_MS);
 }
 
 bool stripe_plan_has(const struct stripe_plan *plan, uint32_t node) {
@@ -107,8 +111,11 @@ static void part_loaded(void *ctx, int status, const uint8_t *body, size_t size)
         }
     }
     stripe_source_ends(c, part->node);
+    const uint64_t took_ms = clock_now_ms(c->params.clock) - part->began_ms;
     if (status != 0) {
-        stripe_source_suspend(c, part->node, clock_now_ms(c->params.clock) - part->began_ms);
+        stripe_source_suspend(c, part->node, took_ms);
+    } else if (part->node == groups_self(c->params.groups) && took_ms <= part->expected_ms / SPEEDUP_MAX) {
+        long_reads_measure_again(c, part->file);
     }
     LIST_REMOVE(part, link);
     free(part);
@@ -130,6 +137,7 @@ static void request_part(struct chunks *c, const struct stripe *stripe, uint64_t
     CHECK(part);
     *part = (struct stripe_part){.chunks = c,
                                  .node = node,
+                                 .file = stripe->file,
                                  .first_plan = first_plan,
                                  .end_plan = c->stripes.plan_count,
                                  .began_ms = clock_now_ms(c->params.clock)};
@@ -144,6 +152,7 @@ static void request_part(struct chunks *c, const struct stripe *stripe, uint64_t
             chunks[count++] = plan->digest;
         }
     }
+    part->expected_ms = count * stripe->disk.chunk_us / US_PER_MS;
     stripe_source_begins(c, node);
     preload_request(c, node, chunks, count, disk_time_ms(stripe, PRELOAD_LATE_MIB), part_loaded, part);
 }

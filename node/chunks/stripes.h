@@ -15,10 +15,16 @@ struct read_progress {
     uint64_t known_end;              /* The reader can find the digests up to here. */
 };
 
+/* The local disk's time for a MiB of stored bytes, and for one of the file's chunks. */
+struct disk_speed {
+    uint64_t mib_us, chunk_us;
+};
+
 struct stripe {
-    uint64_t start, end;  /* It has the chunks that begin in this range. */
-    uint32_t sources;     /* the replicas that supply each chunk: 1, or the k of its code */
-    uint64_t disk_mib_us; /* the local disk's time for a MiB */
+    uint64_t file;
+    uint64_t start, end; /* It has the chunks that begin in this range. */
+    uint32_t sources;    /* the replicas that supply each chunk: 1, or the k of its code */
+    struct disk_speed disk;
     struct digest chunks[STRIPE_CHUNKS_MAX];
     uint32_t count;
 };

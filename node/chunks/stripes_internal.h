@@ -7,6 +7,7 @@
 #include "node/base/shard.h"
 #include "node/chunks/stripes.h"
 
+#define STRIPE_RANGE_MIN (CHUNK_PLAIN_MAX / 2) /* A peer would send a whole chunk for each shorter range. */
 #define LONG_READS_MAX 32
 #define STRIPE_PLANS_MAX 256
 
@@ -16,7 +17,8 @@ struct long_read {
     uint64_t file;
     uint64_t start, fetched_end, announced_end;
     uint64_t read_bytes;
-    uint64_t disk_mib_us; /* from the last sample; 0: the local disk is not the limit */
+    uint32_t sources;       /* the fewest that a chunk has needed since the last stripe; 0: none has arrived */
+    struct disk_speed disk; /* from the last sample; zeros: the local disk is not the limit */
     struct disk_sample {
         uint64_t began_ms, busy_before_us;
         uint64_t disk_us, disk_bytes; /* of the chunks that have waited for the local disk */
@@ -63,6 +65,7 @@ void fetch_resume_planned(struct chunks *c); /* after a preload has ended */
 
 /* long_reads.c: counts a read that has just ended. Returns the part of its wait that no earlier read has shared. */
 uint64_t long_reads_count_wait(struct chunks *c, const struct disk_op *op);
+void long_reads_measure_again(struct chunks *c, uint64_t file);
 
 /* stripes.c */
 const struct stripe_plan *stripe_plan_find(const struct chunks *c, const struct digest *digest); /* NULL: none */

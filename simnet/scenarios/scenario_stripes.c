@@ -61,6 +61,13 @@ static void expect_success(struct sim_fixture *d, const struct fixture_untracked
                   err_name(call->result.status), call->result.message);
 }
 
+static void store_file(struct sim_fixture *d, uint64_t content, uint64_t size) {
+    const struct user_request put = {
+        .kind = USER_PUT, .name = NAME, .content = content, .size = size, .timeout_us = RESPONSE_MS * SIM_MS};
+    expect_success(d, send_request(d, &put));
+    fixture_run_for(d, 5000);
+}
+
 static struct sim_fixture *swarm_with_file(struct script *s, struct fixture_options options, enum long_bucket bucket) {
     options.bits = 2;
     options.unique = true;
@@ -70,13 +77,7 @@ static struct sim_fixture *swarm_with_file(struct script *s, struct fixture_opti
         set_links(d, host, ROOM_US, TEN_GIGABIT);
     }
     create_bucket(d, bucket);
-    const struct user_request put = {.kind = USER_PUT,
-                                     .name = NAME,
-                                     .content = bucket == LONG_COMPRESSED ? content_sparse(1, 3) : 1,
-                                     .size = FILE_SIZE,
-                                     .timeout_us = RESPONSE_MS * SIM_MS};
-    expect_success(d, send_request(d, &put));
-    fixture_run_for(d, 5000);
+    store_file(d, bucket == LONG_COMPRESSED ? content_sparse(1, 3) : 1, FILE_SIZE);
     sim_disk_cold_reads(fixture_host(d, 1), HARD_DISK_US);
     return d;
 }
@@ -205,8 +206,18 @@ void scenario_stripes_faults(struct script *s) {
         fixture_wait_healthy(d);
     }
 
-    /* The reader's node frees its waiting fetches and its preloads. */
+    /* The running fetches and the lead take 22 chunks, so only a longer file shows that the stripes end. */
+    store_file(d, 1, 2 * FILE_SIZE);
     const struct fixture_untracked *get = begin_striped_get(d);
+    const uint64_t before = preloaded(d, 2) + preloaded(d, 3);
+    sim_disk_cold_reads(fixture_host(d, 1), 0);
+    expect_success(d, get);
+    const uint64_t more = preloaded(d, 2) + preloaded(d, 3) - before;
+    script_expect(s, more <= 22, "peers read %" PRIu64 " chunks of the cached rest of a file", more);
+    sim_disk_cold_reads(fixture_host(d, 1), HARD_DISK_US);
+
+    /* The reader's node frees its waiting fetches and its preloads. */
+    get = begin_striped_get(d);
     fixture_crash(d, 1, SIM_CRASH_PROCESS);
     fixture_start(d, 1);
     fixture_wait_untracked(d, get);
