@@ -508,6 +508,10 @@ static const char *check_step(struct raft_checker *w, uint32_t host, uint32_t gr
             is_tombstoned(&d, row->id)) {
             return NULL;
         }
+        const uint32_t clone = copies_clone_host(w->swarm, holder);
+        if (clone != 0 && has_tombstone(w, clone, group, row->id)) {
+            return NULL;
+        }
     }
     return steps_check(w->swarm, host, group, joint);
 }
