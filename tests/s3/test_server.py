@@ -198,7 +198,7 @@ def test_a_gateway_that_gives_notice_ends_kept_connections_with_a_response(swarm
             response = read_response(kept)
             return response.status, response.headers["connection"] == "close"
 
-        assert health() == (200, False)
+        wait_for("the gateway has loaded its keys", lambda: health() == (200, False))
         gateway.process.terminate()
         wait_for("the last response", lambda: health() == (503, True))
         assert read_to_end(kept) == 0
