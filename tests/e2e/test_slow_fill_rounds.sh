@@ -65,7 +65,11 @@ make_disk 1 160
 make_disk 2 96
 make_disk 3 72
 make_disk 4 80
-swarm 3 --arcs 16
+# A small node would give up arcs for a larger, older one, and the capacity would then differ between the rounds.
+found 3 --arcs 16
+join 2 3
+join 1 3
+await_healthy 1 3
 members=3
 shoal 1 bucket create kept keep=30d >/dev/null || fail 'cannot keep versions'
 shoal 1 bucket create home layout=fs >/dev/null || fail 'cannot create a file system'
