@@ -167,7 +167,8 @@ void scenario_rebuild_share(struct script *s) {
     expect_limit(&f, PACE_LIMIT_NONE, "disks and links");
     script_expect(s, rate_beside(&f, LOAD_LIGHT) >= idle * 8 / 10, "a rebuild leaves idle time unused");
 
-    for (enum load load = LOAD_WRITES; load <= LOAD_READS; load++) {
+    /* The writes come last, because they count for a while after their end. */
+    for (enum load load = LOAD_READS; load >= LOAD_WRITES; load--) {
         const uint64_t loaded = rate_beside(&f, load);
         script_expect(s, loaded >= idle * 4 / 10, "a rebuild gets only %" PRIu64 " of %" PRIu64 " chunks", loaded,
                       idle);
