@@ -2,10 +2,12 @@
 #include "cli/coord/service_record.h"
 
 #include <bsd/stdlib.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -83,7 +85,8 @@ static bool is_private_check(const struct registration_params *params) {
     return has_authorities && is_https && is_nodes_user(params->dir);
 }
 
-static bool save_check(const struct registration_params *params, const char *token, const char *record) {
+/* Until the caller closes *ret_fd, a lock shows that the file's record may still be written. */
+static bool save_check(const struct registration_params *params, const char *token, const char *record, int *ret_fd) {
     char path[PATH_SIZE], directory[CLI_DIR_MAX];
     if (!is_nodes_user(params->dir)) {
         return false;
@@ -103,12 +106,15 @@ static bool save_check(const struct registration_params *params, const char *tok
         fd = open(check_path(params->dir, token, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     }
 
+    *ret_fd = fd;
+    (void)flock(fd, LOCK_EX); /* where locks fail, is_left_over() keeps the file too */
+
     bool written = false;
     if (fd >= 0 && json_dumpfd(saved, fd, 0) == 0) {
         written = fsync(fd) == 0;
     }
     json_decref(saved);
-    if (close(fd) != 0 || !written) {
+    if (!written) {
         return false;
     }
     if (!sys_sync_parent(AT_FDCWD, path)) {
@@ -247,12 +253,14 @@ int service_record_save(struct shoal *s, const struct registration_params *param
         return CLI_FAILED;
     }
 
+    int check_fd = -1;
     *ret_restorable = true;
     if (is_private) {
-        *ret_restorable = save_check(params, out->token, text);
+        *ret_restorable = save_check(params, out->token, text, &check_fd);
     }
     rc = finish_write(shoal_kv_put(s, SHOAL_SERVICE_RECORDS, key_of(params, key), text, strlen(text), NULL),
                       &out->revision);
+    close(check_fd);
     free(text);
 
     /* A client with prefixes cannot use the records. It needs none, because no node restores its instances. */
@@ -418,6 +426,57 @@ static int restore_record(const struct record_restorer *restorer, const struct s
     return rc;
 }
 
+/* Whether the swarm has removed or replaced the record with this text. */
+static bool is_record_gone(struct shoal *s, const char *text) {
+    struct registration_params params = {0};
+    char key[SHOAL_KEY_MAX + 1];
+    json_t *record = json_loads(text, 0, NULL);
+    if (json_unpack(record, "{s:s,s:s}", "name", &params.name, "address", &params.address) != 0) {
+        json_decref(record);
+        return false;
+    }
+
+    const struct shoal_key *current;
+    struct shoal_op *op = shoal_kv_get(s, SHOAL_SERVICE_RECORDS, key_of(&params, key), NULL);
+    const int rc = shoal_key_next(op, &current);
+    const bool is_replaced = rc == 0 && strcmp(current->value, text) != 0;
+    shoal_op_free(op);
+    json_decref(record);
+    return is_replaced || rc == SHOAL_ERR_NOT_FOUND;
+}
+
+static bool is_left_over(struct shoal *s, int checks, const char *name) {
+    const int fd = openat(checks, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    json_t *saved = NULL;
+    if (flock(fd, LOCK_SH | LOCK_NB) == 0) {
+        saved = json_loadfd(fd, 0, NULL);
+    }
+    close(fd);
+
+    const char *record = json_string_value(json_object_get(saved, "record"));
+    const bool is_gone = record && is_record_gone(s, record);
+    json_decref(saved);
+    return is_gone;
+}
+
+/* A keeper removes the file of its check, unless it or its node is down when the registration ends. */
+static void remove_left_over_checks(struct shoal *s, const char *dir) {
+    char path[PATH_SIZE];
+    DIR *checks = opendir(check_path(dir, "", path));
+    if (!checks) {
+        return;
+    }
+    for (const struct dirent *entry = readdir(checks); entry; entry = readdir(checks)) {
+        if (is_left_over(s, dirfd(checks), entry->d_name)) {
+            (void)unlinkat(dirfd(checks), entry->d_name, 0);
+        }
+    }
+    closedir(checks);
+}
+
 /* Returns SHOAL_DONE after the last record. */
 static int restore_records(struct record_restorer *restorer, struct shoal *s) {
     const struct shoal_key *key;
@@ -437,6 +496,9 @@ int service_record_restore(const char *dir, service_record_keeper *keep) {
     struct record_restorer restorer = {.dir = dir, .keep = keep};
     struct shoal *s = service_record_connect(&(const struct registration_params){.dir = dir});
     const int rc = restore_records(&restorer, s);
+    if (rc == SHOAL_DONE) {
+        remove_left_over_checks(s, dir);
+    }
     shoal_close(s);
     return rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
 }

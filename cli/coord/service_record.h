@@ -28,7 +28,8 @@ int service_record_remove(struct shoal *s, const struct registration_params *par
 bool service_record_claim(const struct service_record *record);
 /* Removes the file of the record's check, if there is one. */
 void service_record_forget(const char *dir, const struct service_record *record);
-/* Calls `keep` in a detached process for each record of this node that has no keeper. Returns 0 or an error. */
+/* Calls `keep` in a detached process for each record of this node that has no keeper, and removes the files of
+ * checks without a record. Returns 0 or an error. */
 typedef void service_record_keeper(const struct registration_params *p, const struct service_record *record);
 int service_record_restore(const char *dir, service_record_keeper *keep);
 

@@ -112,9 +112,18 @@ wait_for 30 "the instance returns after a reboot" listed kept passing
 has_keeper "$keeper" || fail "the restored instance is not checked"
 "$SHOAL" service deregister kept "$server"
 wait_for 30 "saved checks are removed" sh -c '[ -z "$(ls 1/checks)" ]'
+
+# A keeper that dies with its machine cannot remove its check, which may hold a password.
+"$SHOAL" service register kept "$server" --ttl 2s --every 100ms --check 'sh check $PPID' >/dev/null &
+first=$!
+wait $first
+wait_for 20 "the new keeper runs a check" has_keeper $first
+kill -KILL "$(cat keeper)"
+"$SHOAL" service deregister kept "$server"
 kill_nodes 1
 wait_for 30 "deregistering while the node is down" shoal 2 service deregister mixed 127.0.0.1:1
 start 1
 wait_for 30 "a deregistered instance stays away" sh -c '"$0" kv get service/mixed 127.0.0.1:1; [ $? -eq 3 ]' "$SHOAL" >/dev/null 2>&1
+wait_for 30 "the check of a dead keeper is removed" sh -c '[ -z "$(ls 1/checks)" ]'
 [ -z "$("$SHOAL" kv ls service-registry)" ] || fail "a record outlives its registration"
 ok "registrations return with their node, until they are deregistered"
