@@ -1,6 +1,5 @@
 #include "simnet/judges/base_format.h"
 
-#define STAMP_BYTES 16
 #define DATE_OFFSET 8
 #define DATE_MEASURED 0x40 /* Version 11 added this flag to the first byte of the date. */
 #define DATE_MAY_THIN 0x20 /* Version 12 added this one. */

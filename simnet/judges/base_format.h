@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define STAMP_BYTES 16 /* The times that precede the command of an entry. */
+
 /* False if the entry is a command of a kind, or with more items, than that release has. */
 bool base_format_entry(const uint8_t *bytes, size_t size);
 /* The same for release 0.2.0, but only by the kind of the command. */

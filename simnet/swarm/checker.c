@@ -345,10 +345,20 @@ static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e)
     return version_10_entry(e->data, e->size);
 }
 
+/* Random bytes that a member has forged may begin like a command. Every release applies them as an error. */
+static bool is_garbage(const struct raft_entry *e) {
+    struct chunk_ref space[COMMAND_CHUNKS_MAX];
+    struct command command;
+    if (e->size <= STAMP_BYTES) {
+        return false;
+    }
+    return command_decode(e->data + STAMP_BYTES, e->size - STAMP_BYTES, space, &command) != 0;
+}
+
 static const char *check_formats(const struct raft_checker *w, const struct raft *r, uint64_t from, uint64_t last) {
     for (uint64_t i = from; i <= last && programs_has_older(w->swarm, PROTOCOL_NEWEST); i++) {
         const struct raft_entry *e = raft_entry_at(r, i);
-        if (e->kind != RAFT_ENTRY_CONFIG && !oldest_member_reads(w->swarm, e)) {
+        if (e->kind != RAFT_ENTRY_CONFIG && !oldest_member_reads(w->swarm, e) && !is_garbage(e)) {
             return "a command is logged that the swarm's protocol version does not include";
         }
     }
