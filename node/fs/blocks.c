@@ -167,7 +167,8 @@ static void chunk_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
 
 static void fetch_chunk(struct fs_call *call) {
     const struct chunk_ref chunk = {.digest = call->block.chunk.digest, .size = call->block.chunk.size};
-    if (!reads_part(call)) {
+    const bool covers_chunk = call->request.to_offset == 0 && call->request.length >= chunk.size;
+    if (!reads_part(call) || covers_chunk) {
         call->fetch = fetch_begin(call->fs->params.chunks, &chunk.digest, FETCH_READ, chunk_fetched, call);
         return;
     }

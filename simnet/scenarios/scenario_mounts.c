@@ -843,6 +843,33 @@ void scenario_mount_parts(struct script *s) {
     fixture_end(d);
 }
 
+/* The chunk of each block is smaller than a part, so a random read covers all of it, and its digest must be verified.
+ */
+void scenario_mount_misread(struct script *s) {
+    enum { BLOCKS = 16, CHUNK_BYTES = 60000 };
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    struct mounted a = mount_through(d, 1, true);
+    uint8_t *model = fixture_alloc(d, BLOCKS * (size_t)FS_BLOCK);
+    const uint64_t inode = create_file(&a);
+    for (size_t block = 0; block < BLOCKS; block++) {
+        for (size_t at = 0; at < CHUNK_BYTES; at += CHUNK_BYTES / 100) {
+            write_range(&a, model, block * FS_BLOCK + at, 16);
+        }
+    }
+    (void)call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC});
+
+    struct mounted b = mount_through(d, 2, true);
+    open_file(&b, inode);
+    d->stage.swarm.misreads = true;
+    sim_disk_misread(fixture_host(d, 2), PRNG_MILLION);
+    for (size_t block = 1; block < BLOCKS; block++) {
+        expect_page(&b, model, block * FS_BLOCK);
+    }
+    sim_disk_misread(fixture_host(d, 2), 0);
+    fixture_end(d);
+}
+
 static void expect_prompt_during(struct mounted *m, struct shoal_fs_call transfer) {
     const uint64_t until_ms = now_ms(m->d) + FILE_BYTES / LINK_BYTES_PER_MS * 5 / 4;
     const struct client_op *op = start_call(m, transfer);
