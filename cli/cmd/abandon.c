@@ -41,6 +41,7 @@ static int abandon_run(struct cli_args *args) {
     shoal_close(shoal);
     if (exit_code == CLI_DONE && !confirms) {
         cli_error("nothing was changed; if the nodes are permanently lost, run the command above, with --yes");
+        cli_note("a removed S3 key may then work again, so stop S3 gateways and dashboards until 'shoal key review'");
         return CLI_FAILED;
     }
     return exit_code;

@@ -67,7 +67,7 @@ static bool has_prefix(struct space_text text, const char *prefix) {
     return text.size >= strlen(prefix) && memcmp(text.bytes, prefix, strlen(prefix)) == 0;
 }
 
-bool audit_covers_space(struct space_text name) {
+bool space_is_s3_config(struct space_text name) {
     return name.size == strlen(S3_CONFIG_SPACE) && has_prefix(name, S3_CONFIG_SPACE);
 }
 

@@ -13,6 +13,7 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/swarm/client_records.h"
+#include "node/swarm/rivals.h"
 
 #define TICK_MS 100
 #define POLL_MS 500
@@ -27,9 +28,16 @@
 #define CLIENT_BODY_BYTES_MAX (SERVICE_BODY_BYTES_MAX / 2)
 #define CLIENT_UNSENT_BYTES_MAX (SERVICE_UNSENT_BYTES_MAX / 2)
 
-#define NO_QUORUM "this node cannot confirm the client's access: no quorum of the root group responded; retry"
+#define NO_QUORUM                                                                                                \
+    "this node cannot confirm the client's access: no quorum of the root group responded; retry, or run 'shoal " \
+    "status' on a node's machine"
+#define TWO_HISTORIES                                                                                            \
+    "this node cannot confirm the client's access: the swarm has two histories; run 'shoal status' on a node's " \
+    "machine"
 #define CHANGED "the rights of this client have changed; retry"
-#define REVOKED "this client was revoked, has expired or has logged out; log in with a new ticket"
+#define REVOKED                                                                                                        \
+    "this client was revoked, has expired or has logged out; log in with a new ticket, and restart the programs that " \
+    "use this login"
 
 /* A call to the root group, which cannot be cancelled. */
 struct record_read {
@@ -103,6 +111,9 @@ static const char *logged_reason(int status, const char *why) {
     if (strcmp(why, CHANGED) == 0) {
         return "its rights have changed";
     }
+    if (strcmp(why, TWO_HISTORIES) == 0) {
+        return "the swarm's other history may have revoked it";
+    }
     return "the root group is unreachable, so its access cannot be confirmed";
 }
 
@@ -135,10 +146,12 @@ static void client_confirm(struct authorized_client *client, uint64_t revision, 
 }
 
 void authorizer_enforce(struct authorizer *authorizer, struct authorized_client *client) {
-    if (access_is_monitor(&client->principal.rights)) {
+    if (client->status != 0 || access_is_monitor(&client->principal.rights)) {
         return;
     }
-    if (client->status == 0 && clock_now_ms(authorizer->node->clock) >= client->confirmed_ms + AUTHORIZER_LEASE_MS) {
+    if (roster_is_suspended(authorizer->node->roster)) {
+        client_disconnect(authorizer, client, ERR_UNAVAILABLE, TWO_HISTORIES);
+    } else if (clock_now_ms(authorizer->node->clock) >= client->confirmed_ms + AUTHORIZER_LEASE_MS) {
         client_disconnect(authorizer, client, ERR_UNAVAILABLE, NO_QUORUM);
     }
 }
@@ -327,6 +340,10 @@ static bool has_expired(const struct authorizer *authorizer, const struct access
 static void decide(struct record_read *r, const struct access_record *record, uint64_t revision) {
     if (!record || has_expired(r->authorizer, record)) {
         request_finish(r, ERR_AUTH, REVOKED);
+        return;
+    }
+    if (roster_is_suspended(r->authorizer->node->roster) && !access_is_monitor(&record->grant.rights)) {
+        request_finish(r, ERR_UNAVAILABLE, TWO_HISTORIES);
         return;
     }
     if (r->authorization) {

@@ -373,7 +373,7 @@ static void body_received(struct commit *c) {
             refuse(c, ERR_DENIED, &c->parts[i], why);
             return;
         }
-        if (audit_covers_space(c->commands[i].u.space.name)) {
+        if (space_is_s3_config(c->commands[i].u.space.name)) {
             audit_steps(c->request, c->parts[i].bytes);
         }
     }

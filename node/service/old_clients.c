@@ -6,15 +6,10 @@
 
 #include "crypto/errors.h"
 #include "crypto/name_cipher.h"
-#include "node/base/s3_config.h"
 #include "node/service/operation_internal.h"
 
 #define FIRST_REQUEST_OF_0_4 CLIENT_LOST
 #define LAST_STATUS_OF_0_3 ERR_NO_BUCKET
-
-static bool is_s3_config(struct space_text space) {
-    return space.size == strlen(S3_CONFIG_SPACE) && memcmp(space.bytes, S3_CONFIG_SPACE, space.size) == 0;
-}
 
 void client_profile_learn(struct client_profile *client, const struct multiplex_open *open,
                           const struct client_message *message) {
@@ -29,7 +24,7 @@ void client_profile_learn(struct client_profile *client, const struct multiplex_
     if (message->kind == CLIENT_ERA) {
         client->makes_backup = true;
     }
-    if (message->kind == CLIENT_WATCH && is_s3_config(message->u.space.name)) {
+    if (message->kind == CLIENT_WATCH && space_is_s3_config(message->u.space.name)) {
         client->is_s3_gateway = true;
     }
 }

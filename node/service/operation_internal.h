@@ -92,6 +92,7 @@ struct service_request {
     struct channel *channel;  /* NULL if the client is gone; responses are then dropped */
     bool is_counted;          /* in all->count */
     bool is_write;            /* see request_begin_write */
+    bool relies_on_s3_keys;   /* its client admits users by this history's keys and policies */
     bool offered;             /* PUT: `work` is a struct offered_put */
     bool checks_body;         /* `body` collects the body for the rights check */
     bool may_change_space;    /* TRANSACT: the rights allow steps that write */
@@ -130,6 +131,9 @@ void request_free(struct service_request *r);
 /* The gate of a feature that users request. If the feature is off, this refuses the request with the nodes to upgrade,
  * and returns false. */
 bool request_needs(struct service_request *r, enum feature feature);
+/* While writes are suspended, the other history may have revoked any S3 key or public policy. */
+bool request_has_doubtful_keys(const struct service_request *r);
+void request_refuse_doubtful_keys(struct service_request *r);
 /* Notes that the request changes data. While writes are suspended, this refuses it and returns false. If they are
  * suspended later, an error replaces its last response. */
 bool request_begin_write(struct service_request *r);
@@ -146,7 +150,7 @@ void audit_change(struct service_request *r, const char *change); /* for a chang
 void audit_end(const struct service_request *r);
 /* S3 keys are rows of a space. For that space, audit_steps logs the changes among the steps of a transaction, and
  * audit_unmet logs that its conditions did not hold. */
-bool audit_covers_space(struct space_text name);
+bool space_is_s3_config(struct space_text name);
 void audit_steps(struct service_request *r, struct space_bytes body);
 void audit_unmet(const struct service_request *r);
 

@@ -11,6 +11,7 @@
 #include "node/service/authorizer_internal.h"
 #include "node/service/operation_internal.h"
 #include "node/base/fs_backup.h"
+#include "node/base/s3_config.h"
 
 #define FIRST_REQUEST_OF_0_7 CLIENT_YIELD
 
@@ -86,6 +87,15 @@ static bool is_write(const struct operation *op, const struct client_message *me
     return op->rule.access == ACCESS_WRITE;
 }
 
+/* The dashboard does this for each request of an S3 user. A backup reads ranges instead. */
+static bool looks_up_s3_key(const struct client_message *message) {
+    static const struct space_keys rows = {.span = SPACE_PREFIX, .key = {S3_KEY_ROW, sizeof(S3_KEY_ROW) - 1}};
+    if (message->kind != CLIENT_KEYS || !space_is_s3_config(message->u.space.name)) {
+        return false;
+    }
+    return message->u.space.keys.span == SPACE_ONE && space_keys_contain(&rows, message->u.space.keys.key);
+}
+
 /* Each exported operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX, and a longer text omits the series that are
  * zero. Those of release 0.6.0 leave no space for later operations. */
 static void export_metrics(struct metrics *metrics, enum client_kind kind) {
@@ -128,7 +138,7 @@ static void begin(struct channel *channel, const struct operation *op, const str
     r->checks_body = rights_need_body(&channel->principal->rights, &op->rule);
     if (message->kind == CLIENT_TRANSACT) {
         r->may_change_space = rights_may_change_space(&channel->principal->rights, message->u.space.name);
-        r->audits_body = audit_covers_space(message->u.space.name);
+        r->audits_body = space_is_s3_config(message->u.space.name);
         job_requests_pool(message->u.space.name, r->pool);
     }
     if (r->audits_body || r->pool[0] != '\0') {
@@ -147,6 +157,11 @@ static void begin(struct channel *channel, const struct operation *op, const str
         }
     }
     if (is_write(op, message) && !request_begin_write(r)) {
+        return;
+    }
+    r->relies_on_s3_keys = channel->client.is_s3_gateway || looks_up_s3_key(message);
+    if (request_has_doubtful_keys(r)) {
+        request_refuse_doubtful_keys(r);
         return;
     }
     op->begin(r, message);

@@ -278,6 +278,11 @@ static void transact_abandon(struct service_request *r) {
 static void changes_received(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
     struct service_request *r = ctx;
     (void)status; /* it is also in the response */
+    if (request_has_doubtful_keys(r)) {
+        spaces_watch_end(r->work);
+        request_refuse_doubtful_keys(r);
+        return;
+    }
     send_rows(r, CLIENT_CHANGES, response, rows, false);
     if (request_is_full(r)) {
         spaces_watch_hold(r->work, true);

@@ -104,6 +104,43 @@ two_of_three() {
     has 3 majority
 }
 
+responds() { # STATUS PATH
+    [ "$(curl -s --noproxy '*' -m 30 -o /dev/null -w '%{http_code}' --aws-sigv4 aws:amz:us-east-1:s3 -u "$key" \
+        -H x-amz-content-sha256:UNSIGNED-PAYLOAD "$(sed -n 's/^ready: .* //p' "$work/s3.out")$2")" = "$1" ]
+}
+
+revoked_meanwhile() {
+    export XDG_CONFIG_HOME="$work/config"
+    begin_pair --role part-time
+    key=$(shoal 1 key new --json app | jq -r '.access_key + ":" + .secret_key')
+    expect 0 'an S3 key' shoal 1 key allow app docs
+    shoal 1 invite --client | "$SHOAL" login --as old >/dev/null || fail 'cannot log in'
+    kill_nodes 1
+    give_up 2 1
+    stop_node 2
+
+    start 1
+    : >"$work/s3.out"
+    "$SHOAL" s3 -d "$work/1" --listen 127.0.0.1:0 >>"$work/s3.out" 2>"$work/s3.log" &
+    echo $! >"$work/s3.pid"
+    pids="$pids $!"
+    await s3
+    wait_for 60 'a read before the two sides meet' responds 200 /docs/common
+    start 2
+    await_reason 1 suspended 'node 2 has given up this side'
+    stop_node 2
+    responds 503 /docs/common || fail 'the suspended side accepts an S3 key'
+    wait_for 60 'an unhealthy gateway' responds 503 /_shoal/health
+    refused 5 'two histories' "the dashboard's lookup of a key" shoal 1 kv get s3-system/config key/app
+    expect 5 'a login that the rescue has revoked' "$SHOAL" cat -s old docs/common
+
+    start 2
+    wait_for 60 'the choice of the old history' shoal 2 yield 2>/dev/null
+    wait_for 60 'a read through S3' responds 200 /docs/common
+    expect 0 'the login works again' "$SHOAL" cat -s old docs/common
+    stop_node s3
+}
+
 laptop_given_up() {
     begin_pair
     kill_nodes 2
@@ -240,4 +277,4 @@ survivor_behind_nat() {
 }
 
 play "${1:-server_and_laptop two_of_three laptop_given_up removed_member removed_long_ago cancel_after_removal
-    yielded_node_stays survivor_behind_nat}"
+    revoked_meanwhile yielded_node_stays survivor_behind_nat}"

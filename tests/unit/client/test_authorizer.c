@@ -4,6 +4,7 @@
 #include "crypto/errors.h"
 #include "node/service/authorizer_internal.h"
 #include "node/swarm/client_records.h"
+#include "node/swarm/rivals.h"
 #include "tests/unit/test.h"
 
 struct clock {
@@ -22,6 +23,7 @@ struct roster {
 /* NOLINTBEGIN(misc-unused-parameters, readability-non-const-parameter) */
 // clang-format off
 uint64_t clock_now_ms(const struct clock *c) { return c->now_ms; }
+bool roster_is_suspended(const struct roster *r) { return false; }
 uint64_t roster_wall_ms(struct roster *r) { return 1; }
 void roster_log_in(struct roster *r, const struct access_hello *hello, roster_status_cb *done, void *ctx) { fail(); }
 void roster_note_connection(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE]) {}
