@@ -28,12 +28,22 @@ reports 'key revoked: it was revoked'
 expect 0 "the same with --yes" shoal 1 reclaim --yes "$work/early"
 expect 3 "the key stays revoked" shoal 1 key rm revoked
 
+create_key returns
+await_healthy 3 3
+wait_for 60 "the key on node 3" shoal 3 kv get --stale s3-system/config key/returns >/dev/null
 stop_node 3
+must shoal 1 key rm returns
+stop_node 2
+cp -a --sparse=always "$work/2" "$work/revoking"
+start 2
 create_key lost
 kill_nodes 1 2
 start 3
 give_up 3 1 2
 expect 0 "a revoked key after a rescue" shoal 3 reclaim "$work/early"
+run shoal 3 reclaim "$work/revoking"
+reports "key returns: only the swarm has it.*shoal key rm"
+expect 0 "the lost revocation is repeated" shoal 3 key rm returns
 expect 7 "a disk with a lost key" shoal 3 reclaim --yes "$work/1"
 reports 'key lost: .*unless it was revoked'
 expect 0 "the remedy" shoal 3 reclaim --yes --add-keys lost "$work/1"

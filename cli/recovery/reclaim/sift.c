@@ -472,22 +472,42 @@ bool sift_was_revoked(void *sift, uint64_t created_ms) {
     return fate_of(&s->evidence, &earliest) == FATE_REMOVED && fate_of(&s->evidence, &latest) == FATE_REMOVED;
 }
 
-static void select_access_row(struct sift *s, const struct catalog_item *row) {
+static void note_differing_row(struct sift *s, const char *row) {
     char bucket[FULL_NAME_SIZE];
-    const struct digest id = id_of_key(row);
-    (void)json_object_del(row->value, "revision");
-    select_item(s, row);
-    if (s->evidence.superseded_ms != 0 || digest_map_get(&s->holdings->facts, &id)) {
-        return;
-    }
-    if (strncmp(row->part, S3_KEY_ROW, strlen(S3_KEY_ROW)) == 0) {
+    if (strncmp(row, S3_KEY_ROW, strlen(S3_KEY_ROW)) == 0) {
         s->has_other_access = true;
-    } else if (strncmp(row->part, S3_BUCKET_ROW, strlen(S3_BUCKET_ROW)) == 0 &&
-               holdings_get(s->holdings, HOLDS_BUCKET, bucket_of(row->part + strlen(S3_BUCKET_ROW), bucket), "", 0) ==
+    } else if (strncmp(row, S3_BUCKET_ROW, strlen(S3_BUCKET_ROW)) == 0 &&
+               holdings_get(s->holdings, HOLDS_BUCKET, bucket_of(row + strlen(S3_BUCKET_ROW), bucket), "", 0) ==
                    BUCKET_IS_PRESENT) {
         s->has_other_access = true;
         select_by_name(s, "bucket", bucket);
     }
+}
+
+static void select_access_row(struct sift *s, const struct catalog_item *row) {
+    const struct digest id = id_of_key(row);
+    (void)json_object_del(row->value, "revision");
+    select_item(s, row);
+    if (s->evidence.superseded_ms == 0 && !digest_map_get(&s->holdings->facts, &id)) {
+        note_differing_row(s, row->part);
+    }
+}
+
+/* The absence of a key or a rule from the source may be the only trace of its revocation. */
+static int find_absent_rows(struct sift *s) {
+    const struct shoal_key *row;
+    int status;
+    struct shoal_op *op = shoal_kv_list(s->holdings->shoal, S3_CONFIG_SPACE, "", NULL);
+    while ((status = shoal_key_next(op, &row)) == 0) {
+        char *key = catalog_key("space", S3_CONFIG_SPACE, row->key);
+        char *saved = catalog_get(&s->state->catalog, key);
+        if (!saved) {
+            note_differing_row(s, row->key);
+        }
+        free(saved);
+        free(key);
+    }
+    return cli_end_lookup(op, status);
 }
 
 static int select_present_access(struct sift *s) {
@@ -517,7 +537,10 @@ static int select_access(struct sift *s) {
     select_by_name(s, "space", S3_CONFIG_SPACE);
     each_item(s, prefix, select_access_row);
     free(prefix);
-    return CLI_DONE;
+    if (!s->evidence.is_related || s->evidence.superseded_ms != 0) {
+        return CLI_DONE;
+    }
+    return find_absent_rows(s);
 }
 
 /* The id of a fence or an intent begins with its position. */
