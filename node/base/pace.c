@@ -17,7 +17,7 @@ static const struct {
     uint64_t time_percent, bytes_percent; /* of a period */
     enum pace_limit limit;
 } shares[] = {
-    [PACE_RESTORE] = {50, 45, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, 10, PACE_LIMIT_REBALANCE_SHARE}};
+    [PACE_RESTORE] = {50, 40, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, 10, PACE_LIMIT_REBALANCE_SHARE}};
 
 /* Writers that wait for the disk of another node look idle here, and more work would prolong their wait. A pause
  * therefore counts only once it has outlasted the activity before it. */

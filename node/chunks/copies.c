@@ -1,6 +1,9 @@
 /* The rules of redundancy: which nodes keep a chunk, where they get it, and when it is durable. */
 #include "node/chunks/copies_internal.h"
 
+#include "node/groups/placement/background.h"
+#include "node/groups/placement/rebuild_space.h"
+
 #define COPIES_RETRIED_MS \
     3000 /* before a witness stands in for a busy voter, so that backpressure slows the put (I14) */
 #define COPIES_PART_TIME_MS 400 /* before it stands in for a part-time voter, whose link must not pace the servers */
@@ -40,6 +43,22 @@ void copies_plan(struct copies *c, const struct route *route) {
     for (uint32_t i = 0; i < c->config.count; i++) {
         if (c->config.replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) {
             add_copy(c, c->config.replicas[i].node);
+        }
+    }
+}
+
+static bool is_restoring(const struct groups *g, uint32_t group, uint32_t node) {
+    if (groups_member_role(g, node) != MEMBER_STEADY || !groups_places(g, group, node)) {
+        return false;
+    }
+    return background_purpose(g, group, node) == PACE_RESTORE && !rebuild_space_is_short_at(g, node);
+}
+
+void copies_add_restoring(const struct chunks *chunks, struct copies *c, uint32_t group) {
+    for (uint32_t i = 0; i < c->config.count; i++) {
+        const struct raft_replica *row = &c->config.replicas[i];
+        if (row->flags == RAFT_LEARNER && is_restoring(chunks->params.groups, group, row->node)) {
+            add_copy(c, row->node);
         }
     }
 }

@@ -34,6 +34,9 @@ struct copies {
 
 /* Adds the nodes that need a copy: those of the route until the reference is committed, and then the voters. */
 void copies_plan(struct copies *c, const struct route *route);
+/* Adds the learners that restore a lost copy, which would otherwise read the chunk back from another node's disk.
+ * They count for no quorum. */
+void copies_add_restoring(const struct chunks *chunks, struct copies *c, uint32_t group);
 /* The copy from which this one should get the bytes, so that they cross a slow link once. NULL: from the writer. */
 const struct copy *copies_source(const struct chunks *chunks, const struct copy *copy);
 /* A witness needs a copy only if too many other voters are unreachable, are full or keep failing. */

@@ -4,7 +4,7 @@
  * pulls. Others use what remains, so a chunk that cannot be fetched holds up no other group.
  *
  * Within a rank, the chunks that a learner needs for its vote go before those that clients have added since. Writers
- * send new chunks only to voters, so each one that a learner fetches also costs a read at its source.
+ * send it most of those themselves, but no shards.
  *
  * A group that may take no more space (rebuild_space.h) is paused. It gives up its items, which would otherwise fill
  * the table for as long as the space is short, and a new audit finds them again. */

@@ -430,6 +430,7 @@ static void send_all(struct chunk_write *c) {
     if (is_first && c->forwards) {
         sources_order(c->chunks, &c->copies);
     }
+    copies_add_restoring(c->chunks, &c->copies, c->group);
     for (uint32_t i = 0; i < c->copies.count; i++) {
         send_if_needed(c, &c->copies.all[i]);
     }

@@ -3,7 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/store/chunk_files/chunks.h"
+#include "node/store/store.h"
 #include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
 
@@ -177,6 +180,39 @@ void scenario_rebuild_share(struct script *s) {
     expect_limit(&f, PACE_LIMIT_RESTORE_SHARE, "--priority background");
     set_priority(&f, NEWCOMER, CLIENT_PRIORITY_BACKGROUND);
     script_expect(s, rate_beside(&f, LOAD_WRITES) >= idle * 8 / 10, "its priority does not speed up a rebuild");
+    end_filling(&f);
+}
+
+static uint64_t count_stored_chunks(const struct filling *f) {
+    struct digest after = {0}, next;
+    struct txn *t;
+    uint64_t count = 0;
+    CHECK(store_begin(sim_host_store(fixture_host(f->fixture, NEWCOMER), DISK_CHUNKS), false, &t) == 0);
+    for (; chunk_next(t, &after, &next) == 0; after = next) {
+        count++;
+    }
+    store_abort(t);
+    return count;
+}
+
+void scenario_rebuild_new_chunks(struct script *s) {
+    enum { NEW_FILES = 10 };
+    const struct filling f = begin_filling(s, NEWCOMER, 480);
+    const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = CLIENT_BANDWIDTH_MIN};
+    fixture_run_for(f.fixture, PACE_PERIOD_MS);
+    (void)fixture_exchange(f.fixture, NEWCOMER, &limit);
+    for (int i = 0; i < NEW_FILES; i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "new%d", i);
+        script_expect(s, fixture_put(f.fixture, 1, name, CHUNKY) == 0, "the put of %s fails", name);
+    }
+    fixture_run_for(f.fixture, PACE_PERIOD_MS);
+
+    if (!s->failed) {
+        const uint64_t sent = count_stored_chunks(&f) - node_metrics(node_of(&f, NEWCOMER))->chunks_repaired;
+        script_expect(s, sent >= NEW_FILES, "the writer sends only %" PRIu64 " chunks to the learner", sent);
+    }
+    (void)fixture_exchange(f.fixture, NEWCOMER, &(const struct client_message){.kind = CLIENT_BANDWIDTH});
     end_filling(&f);
 }
 

@@ -153,6 +153,7 @@
     X(rebuild_order_audits, "rebuild-order-audits", "the same if repair can track few of the missing chunks")          \
     X(rebuild_windows, "rebuild-windows", "I6, a new replica votes only after the last window of its audit")           \
     X(rebuild_sequence, "rebuild-sequence", "the sources of a rebuild read their files in order")                      \
+    X(rebuild_new_chunks, "rebuild-new-chunks", "a writer sends its chunks to a learner that restores a copy")         \
     X(rebuild_share, "rebuild-share", "a rebuild gets half of the time beside clients, and all that they leave idle")  \
     X(rebalance_share, "rebalance-share", "rebalancing yields further, also to the clients of its sources")            \
     X(rebuild_superseded, "rebuild-superseded", "a learner stops fetching an arc that goes to another node")           \
