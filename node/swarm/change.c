@@ -434,6 +434,12 @@ static uint32_t count_serving(const struct members *table) {
     return count;
 }
 
+/* Two replicas never survive a failure, so the second may as well be a part-time node's copy without a vote. */
+static bool is_server_and_copy(const struct roster *r, uint32_t replicas) {
+    const uint32_t *learners = NULL;
+    return replicas == 2 && groups_placed_learners(r->params.groups, GROUPS_ROOT, &learners) > 0;
+}
+
 /* Finishes the change if the swarm cannot hold the new replicas. A lower count is the way out of a full swarm, so it is
  * refused only if coded chunks would grow. */
 static bool check_replicas(struct change *c, uint32_t before, struct forecast *out) {
@@ -458,7 +464,7 @@ static bool check_replicas(struct change *c, uint32_t before, struct forecast *o
         return false;
     }
     const unsigned voters = placement_voters_without(c->roster->members, count, 0);
-    if (voters < count) {
+    if (voters < count && !is_server_and_copy(c->roster, count)) {
         finish(c, ERR_REFUSED,
                "the roles of the nodes allow only %u of %" PRIu32 " replicas to vote; add steady nodes first", voters,
                count);

@@ -102,8 +102,10 @@ kill_nodes 1 2 3 4 5
 
 # --- one server and one laptop ---------------------------------------------------------------------------------------
 
-found 6
+found 6 --replicas 1
 join 7 6 --role part-time
+await_healthy 6 2
+expect 0 "a lone server gets a second replica" shoal 6 set swarm replicas=2
 await_healthy 6 2
 start_load 6 frozen
 signal STOP "$(pid_of 7)"
