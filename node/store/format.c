@@ -99,7 +99,7 @@ void store_formats_read(const char *path, struct store_formats *out) {
 }
 
 bool store_was_created(const char *path) {
-    static const char *const names[] = {"lock.mdb", JOURNAL_ACKED_NAME, STORE_LOST_NAME};
+    static const char *const names[] = {STORE_READERS_NAME, JOURNAL_ACKED_NAME, STORE_LOST_NAME};
     char file[PATH_MAX];
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         if ((size_t)snprintf(file, sizeof(file), "%s/%s", path, names[i]) < sizeof(file) && access(file, F_OK) == 0) {

@@ -13,6 +13,7 @@
 
 /* Files in the directory of a store. */
 #define STORE_DATA_NAME "data.mdb"
+#define STORE_READERS_NAME "lock.mdb"
 #define STORE_LOST_NAME "lost"       /* marker: rows are missing; store_settle() removes it */
 #define STORE_SUSPECT_NAME "suspect" /* marker created by store_suspect() */
 #define STORE_FILES_MAX 16           /* LMDB files of a chunk store without an index */

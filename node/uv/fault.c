@@ -140,6 +140,22 @@ static void mark_store_suspect(const char *path) {
     }
 }
 
+/* LMDB writes to its table of readers through a map, which needs a new block on btrfs and ZFS. `path` may be NULL. */
+static void add_cause(struct fault_message *message, const char *path, uint64_t offset) {
+    if (path && strcmp(strrchr(path, '/') + 1, STORE_READERS_NAME) == 0) {
+        add_text(message,
+                 " cannot be written: the disk is full, or has failed; free some space, and restart the node\n");
+        return;
+    }
+    add_text(message, " cannot be read");
+    if (path) {
+        add_text(message, " at byte ");
+        add_number(message, offset);
+    }
+    add_text(message, ": the disk failed, or the file was truncated; restart the node: it keeps the readable data and "
+                      "fetches the rest from other nodes\n");
+}
+
 static void on_fault(int number, siginfo_t *info, void *context) {
     struct map_line line;
     struct fault_message message;
@@ -159,13 +175,7 @@ static void on_fault(int number, siginfo_t *info, void *context) {
     message.size = 0;
     add_text(&message, "shoal: ");
     add_text(&message, found ? path : "a memory-mapped file");
-    add_text(&message, " cannot be read");
-    if (found) {
-        add_text(&message, " at byte ");
-        add_number(&message, offset);
-    }
-    add_text(&message, ": the disk failed, or the file was truncated; restart the node: it keeps the readable data and "
-                       "fetches the rest from other nodes\n");
+    add_cause(&message, found ? path : NULL, offset);
     ssize_t n = write(STDERR_FILENO, message.bytes, message.size);
     (void)n;
     if (found) {

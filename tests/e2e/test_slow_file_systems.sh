@@ -75,3 +75,15 @@ start 3
 find "$work/in" -type f ! -name '*[05]' -delete
 diff -r "$work/in" "$work/out" || fail "the remaining files have changed"
 ok "btrfs uses $used MiB after four in five of 200 MiB were removed"
+
+# The node may exit, but it must not report a failure of the disk.
+cat /dev/zero >"$work/btrfs/other" 2>/dev/null
+sync -f "$work/btrfs"
+cat /dev/zero >>"$work/btrfs/other" 2>/dev/null
+shoal 3 ls b/ >/dev/null 2>&1
+! grep 'the disk failed' "$work/3.log" || fail "a full btrfs counts as failed"
+kill_nodes 3
+rm "$work/btrfs/other"
+sync -f "$work/btrfs"
+start 3
+expect 0 "the files are intact after btrfs was full" shoal 3 check --download "$work/in" b/

@@ -28,7 +28,6 @@
 #define MAP_SPARE (64u << 20)
 #define MAP_STEP 65536 /* the map is a multiple of every page size in use */
 #define ASIDE_NAME "new"
-#define READERS_NAME "lock.mdb"
 #define RESTED_NAME "rested"
 #define OPENINGS_NAME "openings"
 #define OPENINGS_APART_S 600 /* the count restarts if openings are further apart */
@@ -154,7 +153,7 @@ static int remove_aside(const char *path) {
     TRY(join(aside, path, ASIDE_NAME));
     TRY(join(file, aside, STORE_DATA_NAME));
     TRY(remove_file(file));
-    TRY(join(file, aside, READERS_NAME));
+    TRY(join(file, aside, STORE_READERS_NAME));
     TRY(remove_file(file));
     TRY(join(file, aside, STORE_SUSPECT_NAME)); /* from a SIGBUS in a provisional copy */
     TRY(remove_file(file));
@@ -286,8 +285,8 @@ static int move_from_aside(const char *path, const char *name) {
 
 static int install_aside(const char *path) {
     TRY(move_from_aside(path, STORE_DATA_NAME));
-    if (has_marker(path, ASIDE_NAME "/" READERS_NAME)) {
-        TRY(move_from_aside(path, READERS_NAME));
+    if (has_marker(path, ASIDE_NAME "/" STORE_READERS_NAME)) {
+        TRY(move_from_aside(path, STORE_READERS_NAME));
     }
     TRY(lmdb_env_sync_directory(path));
     return remove_aside(path);
@@ -544,8 +543,8 @@ int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report
 
 /* In this order, an interruption leaves neither the signs of a lost data file nor a corrupt one without its marker. */
 int lmdb_env_remove(const char *path) {
-    static const char *const names[] = {READERS_NAME,    LMDB_ENV_LOCK_NAME, RESTED_NAME,       OPENINGS_NAME,
-                                        STORE_LOST_NAME, STORE_DATA_NAME,    STORE_SUSPECT_NAME};
+    static const char *const names[] = {STORE_READERS_NAME, LMDB_ENV_LOCK_NAME, RESTED_NAME,       OPENINGS_NAME,
+                                        STORE_LOST_NAME,    STORE_DATA_NAME,    STORE_SUSPECT_NAME};
     char file[PATH_SIZE];
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         TRY(join(file, path, names[i]));
