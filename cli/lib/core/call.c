@@ -175,7 +175,7 @@ static void give_up(struct client_call *call, int status, const char *message) {
     } else if (message && status == ERR_UNREACHABLE && op->client->remote) {
         client_op_fail(op, status,
                        "no node of the swarm is reachable; the last error: %s. If the nodes have moved, see --peer in "
-                       "'shoal help login'",
+                       "'shoal help login'; if new ones have replaced them, log in again",
                        message);
     } else if (message) {
         client_op_fail(op, status, "%s", message);
