@@ -14,6 +14,7 @@ SETTLE_MAX_S = 60
 SYS_PROCESS_MADVISE = 440  # on every architecture
 MADV_PAGEOUT = 21
 ADVICE_STEP = 1 << 30
+READ_STEP = 1 << 20
 
 
 @dataclasses.dataclass
@@ -96,11 +97,14 @@ def disk_bytes(folder: Path) -> int:
 
 
 def warm(folder: Path) -> None:
-    """A second get may use other copies than the first, so this reads them all."""
-    with open(os.devnull, "wb") as null:
-        for fd in open_files(folder):
-            while os.sendfile(null.fileno(), fd, None, ADVICE_STEP):
-                pass
+    """A second get may use other copies than the first, so this reads them all.
+
+    It copies the bytes, because in a virtual machine the first access to a page that a disk has filled can fault on the host.
+    """
+    buffer = bytearray(READ_STEP)
+    for fd in open_files(folder):
+        while os.readv(fd, [buffer]):
+            pass
 
 
 def unmap_pages(pid: int, folder: Path) -> None:
