@@ -40,7 +40,7 @@ void hold_open(struct deletion_hold *hold, const struct tree_options *options, b
     const bool is_waived = no_hold || options->plan.allow_empty;
     *hold =
         (struct deletion_hold){.is_enabled = options->plan.delete_extra && !is_waived, .is_dry_run = options->dry_run};
-    state_find_file(source, target, ".hold", hold->file);
+    state_find_file(source, target, STATE_HOLD, hold->file);
     if (hold->is_enabled) {
         hold->is_active = file_set_load(&hold->covered, hold->file);
     } else if (is_waived) {

@@ -90,6 +90,10 @@ void loss_guard_read(struct loss_guard *guard, struct shoal *source, bool is_dry
     if (guard->is_unsure) {
         return;
     }
+    if (stamp == 0 && guard->holds_other_swarm &&
+        state_has_other_id(guard->source, guard->target, STATE_LAST_SWARM, &guard->swarm)) {
+        stamp = LOSSES_UNRECORDED;
+    }
     guard->is_stamp_new = stamp != guard->stamp;
     guard->stamp = stamp;
     if (!file_set_has(&guard->cleared, stamp)) {
@@ -119,7 +123,8 @@ void loss_guard_mark(struct loss_guard *guard, struct transfer *t) {
         struct tree_entry *entry = t->source.all[i];
         if (!entry->is_directory && is_held(guard, entry)) {
             const struct tree_entry *copy = entries_find_key(&t->destination, entry);
-            entry->hints.may_be_outdated = copy && !is_newer(entry, copy);
+            /* A restore gives every file a new storage time. */
+            entry->hints.may_be_outdated = copy && (guard->stamp == LOSSES_UNRECORDED || !is_newer(entry, copy));
         }
     }
 }
@@ -131,11 +136,33 @@ const char *option_to_copy_back(const struct tree_options *options) {
     return options->bucket.updates ? " --bucket-settings" : "";
 }
 
+/* A later version can have an earlier time, as after `cp -p`. Only the user knows which version is the right one. */
+static void report_skipped_by_update(const struct transfer *t) {
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *entry = t->source.all[i];
+        const bool is_outdated = entry->hints.may_be_outdated && entry->run.has_failed;
+        if (is_outdated && entry_modified_ns(entry) > entry_modified_ns(entry->counterpart)) {
+            cli_warning("the kept copy of %s has an earlier modification time, so --update skips it; if it is the "
+                        "right version, copy it back with --only '/%s' instead of --update",
+                        entry->name, entry_stored_path(entry));
+        }
+    }
+}
+
 static void report_held(const struct loss_guard *guard, const struct transfer *t) {
     if (guard->is_unsure && !guard->is_rolled_back) {
         cli_error("sync: the record of loss for %s is unreadable, so %" PRIu64
                   " of the files in %s will not be deleted or replaced; correct the error above, and retry",
                   t->from, guard->held, t->to);
+        return;
+    }
+    report_skipped_by_update(t);
+    if (guard->stamp == LOSSES_UNRECORDED) {
+        cli_error("sync: %s is in another swarm than before, so %" PRIu64
+                  " of the files in %s will not be deleted or replaced; "
+                  "copy them back with 'sync --update%s' in the other direction, or give them up by running this sync "
+                  "once with --allow-empty",
+                  t->from, guard->held, t->to, option_to_copy_back(t->options));
         return;
     }
     cli_error(

@@ -11,6 +11,7 @@ struct loss_guard {
     const struct tree *source, *target; /* NULL: the guard does nothing */
     char bucket[SHOAL_BUCKET_MAX + 1];
     bool is_loaded;
+    bool holds_other_swarm; /* set by the caller: a change of the swarm counts as a loss */
     struct shoal_digest swarm;
     char bookmark_file[PATH_MAX], cleared_file[PATH_MAX];
     struct shoal_bookmark_token bookmark;

@@ -7,7 +7,8 @@
 #include "cli/mirror/hold_internal.h"
 #include "cli/mirror/loss_guard_internal.h"
 #include "cli/mirror/mirror.h"
-#include "node/system/system.h"
+#include "cli/term/losses.h"
+#include "cli/tree/timed_listing.h"
 
 struct single_run {
     bool compares, warns;
@@ -49,10 +50,13 @@ static void warn_of_losses(const struct transfer *t) {
 static void warn_of_other_swarm(const struct loss_guard *guard, const struct transfer *t) {
     char file[PATH_MAX];
     struct shoal_digest last;
-    state_find_file(guard->source, guard->target, ".last-swarm", file);
-    const bool is_known = sys_read_file(AT_FDCWD, file, 0, &last, sizeof(last)) == (ssize_t)sizeof(last);
+    state_find_file(guard->source, guard->target, STATE_LAST_SWARM, file);
+    const bool is_known = state_read_id(file, &last);
     if (is_known && memcmp(&last, &guard->swarm, sizeof(last)) == 0) {
         return;
+    }
+    if (is_known && guard->held > 0 && (guard->is_unsure || guard->stamp == LOSSES_UNRECORDED)) {
+        return; /* The old id holds these files in the next run too. */
     }
     if (is_known && t->plan.losses > 0) {
         cli_warning("%s is in another swarm than in the last run, and --delete removes the %" PRIu64
@@ -60,7 +64,7 @@ static void warn_of_other_swarm(const struct loss_guard *guard, const struct tra
                     t->from, t->plan.losses, t->to);
     }
     if (!t->options->dry_run) {
-        (void)state_write(file, &guard->swarm, sizeof(guard->swarm));
+        (void)state_write_id(file, &guard->swarm);
     }
 }
 
@@ -70,7 +74,7 @@ static void plan_made(void *ctx, struct transfer *t) {
         hold_review(&run->hold, t, false, 0);
     }
     loss_guard_withhold(&run->guard, t);
-    if (run->guard.is_loaded && plan_may_delete(&t->plan, true)) {
+    if (run->guard.is_loaded && t->options->plan.delete_extra && plan_may_delete(&t->plan, true)) {
         warn_of_other_swarm(&run->guard, t);
     }
     if (run->warns) {
@@ -83,7 +87,7 @@ int mirror_run_once(const struct mirror_options *options, struct tree_options *t
     struct single_run run = {0};
     tree->hooks = (struct tree_hooks){
         .begun = read_losses, .listed = trees_listed, .planned = plan_made, .applied = plan_applied, .ctx = &run};
-    if (tree->plan.delete_extra) {
+    if (tree->plan.delete_extra || tree->at_ms == LISTING_NOW) { /* --at requests older versions. */
         loss_guard_open(&run.guard, source, target);
     }
     /* Between folders, only a file that was written in a mount is compared by size and time. */
@@ -95,6 +99,7 @@ int mirror_run_once(const struct mirror_options *options, struct tree_options *t
     const bool is_guarded = tree->plan.delete_extra && !tree->plan.allow_empty && !options->no_hold;
     if (is_guarded && options->hold) {
         hold_open(&run.hold, tree, false, source, target);
+        run.guard.holds_other_swarm = true;
     }
     run.warns = is_guarded && !options->hold;
     if (!source->swarm && access(source->root, F_OK) != 0) {

@@ -13,25 +13,9 @@
 #include "crypto/errors.h"
 #include "node/system/system.h"
 
-#define ID_TEXT_SIZE HEX_SIZE(DIGEST_SIZE) /* in the file, a newline replaces the final zero */
 #define CURSOR_STORE_MS 5000
 
 /* ---- the files ---- */
-
-static bool read_id(const char *file, struct shoal_digest *out) {
-    char text[ID_TEXT_SIZE] = "";
-    if (sys_read_file(AT_FDCWD, file, 0, text, sizeof(text) - 1) < 0) {
-        return false;
-    }
-    return hex_decode(text, sizeof(out->bytes), out->bytes) == 0;
-}
-
-static bool write_id(const char *path, const struct shoal_digest *id) {
-    char text[ID_TEXT_SIZE];
-    hex_encode(id->bytes, sizeof(id->bytes), text);
-    text[sizeof(text) - 1] = '\n';
-    return state_write(path, text, sizeof(text));
-}
 
 static void load_cursor(struct mirror *mirror) {
     char file[PATH_MAX];
@@ -71,7 +55,7 @@ int mirror_source_load(struct mirror *mirror, const struct mirror_options *optio
     if (state_is_absent(known->file)) {
         return CLI_DONE;
     }
-    if (!read_id(known->file, &known->id)) {
+    if (!state_read_id(known->file, &known->id)) {
         cli_error("sync: cannot read the id of the source's swarm from %s; if the source has lost no files, give "
                   "its id with --source-id",
                   known->file);
@@ -84,7 +68,7 @@ int mirror_source_load(struct mirror *mirror, const struct mirror_options *optio
 
 static void remember(struct mirror_source_id *known) {
     const bool has_file = known->file[0] != '\0';
-    const bool is_stored = has_file && write_id(known->file, &known->id);
+    const bool is_stored = has_file && state_write_id(known->file, &known->id);
     if (!is_stored && known->state != SOURCE_ID_GIVEN) {
         const char *cause = has_file ? strerror(errno) : "neither it nor $HOME is an absolute path";
         char text[ID_TEXT_SIZE];

@@ -103,3 +103,26 @@ bool state_write(const char *file, const void *bytes, size_t size) {
     }
     return true;
 }
+
+bool state_read_id(const char *file, struct shoal_digest *out) {
+    char text[ID_TEXT_SIZE] = "";
+    if (sys_read_file(AT_FDCWD, file, 0, text, sizeof(text) - 1) < 0) {
+        return false;
+    }
+    return hex_decode(text, sizeof(out->bytes), out->bytes) == 0;
+}
+
+bool state_write_id(const char *file, const struct shoal_digest *id) {
+    char text[ID_TEXT_SIZE];
+    hex_encode(id->bytes, sizeof(id->bytes), text);
+    text[sizeof(text) - 1] = '\n';
+    return state_write(file, text, sizeof(text));
+}
+
+bool state_has_other_id(const struct tree *source, const struct tree *target, const char *suffix,
+                        const struct shoal_digest *id) {
+    char file[PATH_MAX];
+    struct shoal_digest known;
+    state_find_file(source, target, suffix, file);
+    return state_read_id(file, &known) && memcmp(&known, id, sizeof(known)) != 0;
+}

@@ -6,6 +6,10 @@
 
 #include "cli/tree/tree.h"
 
+#define ID_TEXT_SIZE HEX_SIZE(DIGEST_SIZE) /* in the file, a newline replaces the final zero */
+#define STATE_LAST_SWARM ".last-swarm"     /* The suffix for the id of a single sync's source. A mirror's has none. */
+#define STATE_HOLD ".hold"
+
 /* Writes the path of the pair's file with this suffix, or "" if there is no state directory. */
 void state_find_file(const struct tree *source, const struct tree *target, const char *suffix, char out[PATH_MAX]);
 /* The same for a file that holds for one swarm, because mirrors of different swarms may share all else. */
@@ -14,6 +18,11 @@ void state_find_swarm_file(const struct tree *source, const struct tree *target,
 bool state_is_absent(const char *file);
 /* Replaces the file durably. Returns false with errno set. */
 bool state_write(const char *file, const void *bytes, size_t size);
+bool state_read_id(const char *file, struct shoal_digest *out);
+bool state_write_id(const char *file, const struct shoal_digest *id);
+/* Whether the pair's file with this suffix has the id of another swarm. */
+bool state_has_other_id(const struct tree *source, const struct tree *target, const char *suffix,
+                        const struct shoal_digest *id);
 
 /* A set of files, in 8 bytes each. It starts as all zeros. */
 struct file_set {

@@ -5,6 +5,9 @@
 
 #include "cli/lib/shoal.h"
 
+/* Stands for a loss that is known from other evidence than the record, whose stamps are odd. */
+#define LOSSES_UNRECORDED 2
+
 typedef void loss_visitor(void *ctx, const struct shoal_loss *loss);
 int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_visitor *visit, void *ctx);
 /* The stamp identifies the pending events, and is 0 if there are none. A copy that was made under the present stamp has

@@ -18,6 +18,7 @@ roll_back() {
 swarm 3 --arcs 4
 create_buckets
 store early 6
+echo early | must shoal 1 put - dated/file
 shoal 1 invite --client --allow read --prefix plain/ | must "$SHOAL" login --as reader
 stop 1 2 3
 mkdir image busy
@@ -26,6 +27,10 @@ cp -a 1 2 3 image
 for node in 1 2 3; do launch "$node"; done
 await 1 2 3
 store late 3
+echo late >backdated
+touch -d @1700000000 backdated
+must shoal 1 put backdated dated/file
+must shoal 1 sync --back dated dated/
 copy_all
 must "$SHOAL" sync -s reader --delete --back limited plain/
 
@@ -37,6 +42,13 @@ must diff -r before/plain limited
 records 'event   rollback, .*' 'bucket  plain'
 ! grep tree stdout || fail 'a limited login has spoken for another bucket'
 refused 1 'permission denied' 'it cannot accept the loss' "$SHOAL" lost -s reader --accept
+
+roll_back
+expect 1 'a sync without --delete notices' shoal 1 sync --back dated dated/
+grep -q -- "--only '/file' instead of --update" stderr || fail "no remedy for an earlier time: $(cat stderr)"
+must shoal 1 sync --only /file dated dated/
+expect 0 'its remedy ends the hold' shoal 1 sync --back dated dated/
+must cmp backdated dated/file
 
 roll_back
 refused 7 'rolled back.*--snapshot 1' 'a backup notices, without any space' shoal 1 backup backup
@@ -57,4 +69,21 @@ check_acceptance
 
 found 4 --arcs 4
 must put 4 in/plain/changed plain/changed
+for copy in returned dropped; do
+    must shoal 1 sync --folders plain/ "$copy/"
+    must shoal 1 sync --delete --hold --back "$copy" "$copy/"
+    must shoal 4 sync --exclude late-1 --exclude changed "$copy" "$copy/"
+    must put 4 backdated "$copy/changed"
+    for attempt in first second; do
+        refused 1 'another swarm than before, so 2 ' "the $attempt --hold from a restored swarm" \
+            shoal 4 sync --delete --hold --back "$copy" "$copy/"
+    done
+done
+must shoal 4 sync --update returned returned/
+expect 0 'copying back ends that hold' shoal 4 sync --delete --hold --back returned returned/
+must diff -r before/plain returned
+expect 0 'so does giving up' shoal 4 sync --delete --hold --allow-empty --back dropped dropped/
+must cmp backdated dropped/changed
+touch dropped/extra
+expect 0 'the swarm is then accepted' shoal 4 sync --delete --hold --back dropped dropped/
 refused 0 'another swarm than in the last run' 'a replaced source' shoal 4 sync --delete --no-hold --back nightly/plain plain/
