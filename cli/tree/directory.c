@@ -229,6 +229,7 @@ static void keep_stored_access(struct tree_entry *entry) {
         m->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
     }
     if ((stored->volume.limits & VOLUME_NO_OWNERS) && (stored->metadata.flags & METADATA_OWNER)) {
+        m->flags |= METADATA_OWNER;
         m->uid = stored->metadata.uid;
         m->gid = stored->metadata.gid;
     }

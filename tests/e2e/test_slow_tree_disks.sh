@@ -174,6 +174,11 @@ for part in owners xattrs; do
     expect 1 "one file with refused $part" "$SHOAL" get "$part/f" "exfat/$part/single"
 done
 
+echo edited >exfat/owners/f
+expect 0 'an edit by a client that sends no owners, as on Windows' "$SHOAL" sync --no-owners exfat/owners owners/
+leaves 'arrives' owned 'f:edited single:1' get -r owners/ owned
+[ "$(stat -c %u owned/f)" = 1234 ] || fail 'the stored owner is lost'
+
 mkdir times mounted
 second=$(($(date +%s) + 3600))
 for version in 1 2; do
