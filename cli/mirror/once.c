@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/mirror/compared_internal.h"
+#include "cli/mirror/copy_back_internal.h"
 #include "cli/mirror/hold_internal.h"
 #include "cli/mirror/loss_guard_internal.h"
 #include "cli/mirror/mirror.h"
@@ -27,6 +28,7 @@ static void trees_listed(void *ctx, struct transfer *t) {
     read_losses(run, t);
     loss_guard_save(&run->guard); /* before any copy, because the run may be killed */
     loss_guard_mark(&run->guard, t);
+    copy_back_mark(t);
     compared_mark_others(&run->compared, t);
 }
 

@@ -221,6 +221,9 @@ static int open_link(struct tree_file *file) {
 static void keep_stored_access(struct tree_entry *entry) {
     const struct tree_entry *stored = entry->counterpart;
     struct file_metadata *m = &entry->metadata;
+    if (entry->hints.has_lost_mode) {
+        m->mode = entry->is_directory ? S_IFDIR | S_IRWXU : S_IFREG | S_IRUSR | S_IWUSR;
+    }
     if (!stored || !(stored->volume.limits & VOLUME_NO_MODES) || ((stored->metadata.mode ^ m->mode) & S_IFMT)) {
         return;
     }

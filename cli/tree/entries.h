@@ -68,6 +68,7 @@ struct tree_entry {
         bool is_new;          /* an earlier pass has just created its copy, so a file may have moved here */
         bool is_deferred;     /* it is being written, so this run keeps its copy */
         bool may_be_outdated; /* its swarm may have lost a later version, so a copy that differs stays */
+        bool has_lost_mode;   /* neither side knows its mode, so only its owner gets access */
     } hints;
 
     /* Set by the planner. */

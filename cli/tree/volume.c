@@ -166,6 +166,12 @@ size_t volume_tag_name(const char *name, size_t size, size_t stem_max, const cha
     return (size_t)snprintf(out, NAME_MAX + 1, "%.*s~%s", (int)stem, name, tag);
 }
 
+bool volume_has_tag(const char *name) {
+    uint8_t tag[TAG_SIZE];
+    const char *tilde = strrchr(name, '~');
+    return tilde && strlen(tilde + 1) == 2 * sizeof(tag) && hex_decode(tilde + 1, sizeof(tag), tag) == 0;
+}
+
 void volume_substitute(const char *name, unsigned attempt, char out[NAME_MAX + 1]) {
     char stem[NAME_MAX + 1], seed[PATH_MAX];
     (void)snprintf(stem, sizeof(stem), "%s", name);

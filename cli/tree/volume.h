@@ -51,6 +51,7 @@ bool volume_is_portable_name(const char *name);
 char *volume_name_key(const struct volume *v, const char *name);
 /* Writes STEM~xxxxxxxx, with at most `stem_max` bytes of the name and a digest of the seed. Returns its size. */
 size_t volume_tag_name(const char *name, size_t size, size_t stem_max, const char *seed, size_t seed_size, char *out);
+bool volume_has_tag(const char *name); /* whether it ends as such a name does */
 /* Writes a portable name that depends only on the arguments. Restored trees have these names, so they cannot change. */
 void volume_substitute(const char *name, unsigned attempt, char out[NAME_MAX + 1]);
 

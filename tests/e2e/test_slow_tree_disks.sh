@@ -179,6 +179,24 @@ expect 0 'an edit by a client that sends no owners, as on Windows' "$SHOAL" sync
 leaves 'arrives' owned 'f:edited single:1' get -r owners/ owned
 [ "$(stat -c %u owned/f)" = 1234 ] || fail 'the stored owner is lost'
 
+found 2 --arcs 4 --replicas 1
+for disk in exfat ntfs; do
+    store "$disk/kept" 1
+    expect 0 'a restored swarm with one file' shoal 2 put content "$disk/kept"
+    store "$disk/d/why?" 2
+    expect 0 "a copy on $disk" "$SHOAL" sync --back --delete --hold "$disk/copy" "$disk/"
+    expect 1 'holds the other file' shoal 2 sync --back --delete --hold "$disk/copy" "$disk/"
+    echo edited >"$disk/copy/kept"
+    expect 0 'copying back' shoal 2 sync --update "$disk/copy" "$disk/"
+    substitute=$(sed -n 's/^shoal: warning: \(.*\) seems to be a substitute.*/\1/p' stderr)
+    expect 0 'the advised rename' shoal 2 mv "$substitute" "$disk/d/why?"
+    leaves 'both files are back' "from-$disk" 'd/why?:2 kept:edited' get -d 2 -r "$disk/" "from-$disk"
+    modes=$(cd "from-$disk" && stat -c %a d 'd/why?' kept | xargs)
+    [ "$modes" = "700 600 $(stat -c %a content)" ] || fail "the modes are $modes"
+    expect 0 'an upload without a loss' shoal 2 sync "$disk/copy" "new-$disk/"
+    [ ! -s stderr ] || fail "it warns: $(cat stderr)"
+done
+
 mkdir times mounted
 second=$(($(date +%s) + 3600))
 for version in 1 2; do

@@ -1,0 +1,76 @@
+/* See copy_back_internal.h. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/lib/shoal_gateway.h"
+#include "cli/mirror/copy_back_internal.h"
+#include "cli/mirror/state_internal.h"
+#include "cli/term/losses.h"
+
+#define OPEN_TO_ALL (S_IRWXU | S_IRWXG | S_IRWXO)
+
+/* A source is not probed, so only its modes reveal a driver such as ntfs-3g. */
+static bool has_invented_mode(const struct transfer *t, const struct tree_entry *entry) {
+    const struct tree_entry *stored = NULL;
+    for (const struct tree_entry *at = entry; at && !stored; at = at->parent) {
+        stored = entries_find_key(&t->destination, at);
+    }
+    if (!stored || stored->volume.basis == VOLUME_NATIVE || S_ISLNK(entry->metadata.mode)) {
+        return false;
+    }
+    return (stored->volume.limits & VOLUME_NO_MODES) || (entry->metadata.mode & OPEN_TO_ALL) == OPEN_TO_ALL;
+}
+
+/* These are the causes for which a sync in the other direction advises copying back. */
+static bool may_have_lost_files(const struct transfer *t) {
+    const struct tree *folder = t->target_side.tree, *copy = t->source_side.tree;
+    char bucket[SHOAL_BUCKET_MAX + 1], hold[PATH_MAX];
+    struct shoal_digest id;
+    uint64_t stamp;
+    (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(t->to, "/"), t->to);
+    if (losses_stamp(t->target_side.shoal, bucket, &stamp) != CLI_DONE || stamp != 0) {
+        return true;
+    }
+    state_find_file(folder, copy, STATE_HOLD, hold);
+    if (!state_is_absent(hold) || shoal_swarm_id(t->target_side.shoal, &id) != 0) {
+        return true;
+    }
+    return state_has_other_id(folder, copy, STATE_LAST_SWARM, &id) || state_has_other_id(folder, copy, "", &id);
+}
+
+/* Returns true for a file that becomes private. */
+static bool mark_entry(struct transfer *t, struct tree_entry *entry) {
+    struct tree_entry *stored = entries_find_key(&t->destination, entry);
+    if (stored && !(stored->volume.limits & VOLUME_NO_MODES)) {
+        stored->volume.limits |= VOLUME_NO_MODES | VOLUME_NO_OWNERS;
+    }
+    entry->hints.has_lost_mode = !stored || stored->metadata.mode == 0;
+    if (stored || !plan_selects(&t->options->filter, entry)) {
+        return false;
+    }
+    if (volume_has_tag(entry->path)) {
+        cli_warning("%s%s seems to be a substitute for a name that the swarm has lost; rename it with 'shoal mv%s'",
+                    t->to, entry_stored_path(entry), entry->is_directory ? " -r" : "");
+    }
+    return !entry->is_directory;
+}
+
+void copy_back_mark(struct transfer *t) {
+    bool is_checked = false;
+    size_t count = 0;
+    for (size_t i = 0; t->options->plan.direction == PLAN_STORE && i < t->source.count; i++) {
+        if (!has_invented_mode(t, t->source.all[i])) {
+            continue;
+        }
+        if (!is_checked && !may_have_lost_files(t)) {
+            return;
+        }
+        is_checked = true;
+        count += mark_entry(t, t->source.all[i]);
+    }
+    if (count > 0) {
+        cli_warning("%s may have lost files, and %s does not hold their modes, so the %zu added files get mode 600",
+                    t->to, t->from, count);
+    }
+}
