@@ -23,7 +23,7 @@ struct pruner {
     struct verifier verifier; /* MARK_USED is on the blocks of the snapshots that stay */
     struct digest_map losses;
     bool has_wanted;
-    uint64_t loss_stamp, held;      /* the second counts the snapshots that stay only for that loss */
+    uint64_t loss_stamp, held;      /* the second counts the snapshots from before that loss */
     uint64_t number;                /* of the snapshot that is being visited */
     bool is_corrupt, has_last_copy; /* of that snapshot */
     bool has_gaps;                  /* likewise; it then does not count towards `keep` */
@@ -172,7 +172,7 @@ static bool visit_saved_snapshot(struct pruner *p, const struct archive *archive
     }
 
     bool stays = p->is_recent || p->is_corrupt || p->has_last_copy;
-    if (!stays && p->loss_stamp != 0 && snapshot.loss_stamp != p->loss_stamp) {
+    if (!p->is_corrupt && p->loss_stamp != 0 && snapshot.loss_stamp != p->loss_stamp) {
         stays = true;
         p->held++;
     }

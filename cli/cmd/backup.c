@@ -125,6 +125,9 @@ static int check_for_loss(struct backup_run *b) {
 static int commit_catalog(struct backup_run *b) {
     catalog_count(&b->catalog, &b->totals);
     b->snapshot.lost_versions = b->totals.lost_versions;
+    if (b->lacks_bucket || (b->is_rolled_back && b->snapshot.loss_stamp == 0)) {
+        b->snapshot.loss_stamp = LOSSES_UNRECORDED;
+    }
     b->snapshot.has_gaps = json_object_size(b->gaps) > 0;
     b->snapshot.format = b->totals.trees > 0 ? ARCHIVE_FORMAT_TREES : ARCHIVE_FORMAT_PACKS;
     if (b->totals.sse_buckets > 0 || b->totals.history_spaces > 0) {

@@ -15,6 +15,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/local_args.h"
+#include "cli/term/losses.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "crypto/check.h"
@@ -58,6 +59,25 @@ static int read_saved_snapshot(const struct archive *archive, uint64_t number, s
         cli_error("find an intact snapshot with --verify, and select it with --snapshot");
     }
     return rc;
+}
+
+/* Names the last snapshot before each loss that was pending when this one was taken. */
+static void warn_of_pending_loss(const struct archive *archive, const struct saved_snapshot *snapshot) {
+    uint64_t stamp = snapshot->loss_stamp;
+    for (size_t i = archive->count; stamp != 0 && i-- > 0;) {
+        struct saved_snapshot earlier;
+        const uint64_t number = archive->numbers[i];
+        if (number >= snapshot->number || saved_snapshot_read(archive, number, &earlier) != CLI_DONE) {
+            continue;
+        }
+        json_decref(earlier.catalog);
+        if (earlier.loss_stamp != stamp && earlier.loss_stamp != LOSSES_UNRECORDED) {
+            stamp = earlier.loss_stamp;
+            cli_warning("the swarm may have lost data before snapshot %" PRIu64 " was taken; --snapshot %" PRIu64
+                        " has the files from before that loss, and --merge adds them to a swarm",
+                        snapshot->number, number);
+        }
+    }
 }
 
 /* `params` points to the other members. */
@@ -157,6 +177,7 @@ static int restore_all(struct opened_snapshot *s, const struct restore_options *
     TRY(check_key_gaps(&s->snapshot, o));
     kinds_recover(&s->snapshot, &s->catalog);
     kinds_drop_old_paths(&s->catalog);
+    warn_of_pending_loss(&s->archive, &s->snapshot);
     const uint64_t lost = maintain_report_lost(&s->snapshot, &s->catalog);
     maintain_drop_lost(&s->snapshot, &s->catalog);
     uint64_t skipped = 0;
@@ -188,6 +209,7 @@ static int merge_snapshot(struct opened_snapshot *s, const struct restore_option
     TRY(cli_connect(s->params.args, NULL, -1, &s->params.shoal));
     kinds_recover(&s->snapshot, &s->catalog);
     kinds_drop_old_paths(&s->catalog);
+    warn_of_pending_loss(&s->archive, &s->snapshot);
     histories.is_incomplete = maintain_report_lost(&s->snapshot, &s->catalog) > 0;
     maintain_drop_lost(&s->snapshot, &s->catalog);
     saved_keys_load(o->selection.keys, &s->catalog);
@@ -438,6 +460,7 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
         goto done;
     }
 
+    warn_of_pending_loss(archive, &snapshot);
     const bool is_incomplete = maintain_report_lost(&snapshot, &files) > 0;
     if (is_incomplete) {
         cli_error("find an earlier copy with --list --snapshot all, and select it with --snapshot");

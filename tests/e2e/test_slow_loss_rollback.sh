@@ -53,6 +53,15 @@ must cmp backdated dated/file
 roll_back
 refused 7 'rolled back.*--snapshot 1' 'a backup notices, without any space' shoal 1 backup backup
 records 'bucket  tree'
+refused 0 'before snapshot 2 .*--snapshot 1 ' 'a restore of its snapshot warns' shoal 1 restore --to stale backup plain
+cp -a backup pending
+refused 0 '2 earlier snapshots are kept' 'a note within --keep' shoal 1 backup --keep 7 pending
+found 5 --arcs 4
+expect 0 'a restore of the whole swarm' shoal 5 restore pending
+grep -q 'before snapshot 3 .*--snapshot 1 ' stderr || fail "it does not warn: $(cat stderr)"
+expect 7 'the advised merge, with a conflict in the encrypted bucket' shoal 5 restore --snapshot 1 --merge pending
+must shoal 5 stat plain/late-1
+stop 5
 
 roll_back
 source_id=$(status_json 1 .swarm)
