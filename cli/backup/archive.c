@@ -33,8 +33,10 @@
 
 int archive_fail(const struct archive *a, const char *action, const char *name) {
     bool full = errno == ENOSPC || errno == EDQUOT;
-    cli_error("cannot %s %s/%s: %s%s", action, a->path, name, strerror(errno),
-              full ? "; the disk is full, so free some space and run the command again" : "");
+    const bool can_prune = errno == ENOSPC && a->is_prepared && a->count > 1;
+    cli_error("cannot %s %s/%s: %s%s%s", action, a->path, name, strerror(errno),
+              full ? "; the disk is full, so free some space and run the command again" : "",
+              can_prune ? ", or remove old snapshots with a lower --keep" : "");
     return CLI_FAILED;
 }
 

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "cli/backup/era.h"
@@ -20,7 +21,12 @@
 #include "cli/term/options.h"
 #include "cli/tree/node_guard.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
+
+/* A run that fills the disk frees its temporary files when it ends, so a full disk has up to this much free space. */
+#define FULL_DISK_BYTES (UINT64_C(16) << 20)
+#define FULL_DISK_PERCENT 1
 
 struct backup_run {
     bool json, full;
@@ -137,6 +143,41 @@ static int commit_catalog(struct backup_run *b) {
     return saved_snapshot_commit(&b->archive, &b->snapshot);
 }
 
+static bool is_disk_full(const struct archive *archive) {
+    struct statvfs fs;
+    if (fstatvfs(archive->fd, &fs) != 0 || fs.f_blocks == 0) {
+        return false;
+    }
+    const uint64_t size_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
+    return (uint64_t)fs.f_bavail * fs.f_frsize < MAX(FULL_DISK_BYTES, size_bytes / 100 * FULL_DISK_PERCENT);
+}
+
+/* Whether --keep is lowered, and the last run would have applied it. */
+static bool may_prune_early(const struct backup_run *b) {
+    struct saved_snapshot last;
+    bool is_rolled_back = false;
+    if (saved_snapshot_read(&b->archive, b->archive.numbers[b->archive.count - 1], &last) != CLI_DONE) {
+        return false;
+    }
+    json_decref(last.catalog);
+    if (b->snapshot.keep >= last.keep || b->is_loss_unknown || last.has_gaps || last.loss_stamp == LOSSES_UNRECORDED) {
+        return false;
+    }
+    return losses_bookmark(b->shoal, NULL, SHOAL_BOOKMARK_CHECK, &last.bookmark, &is_rolled_back) == CLI_DONE &&
+           !is_rolled_back;
+}
+
+/* A full disk cannot take the snapshot after which the old ones would go. If all must stay, this still frees the blocks
+ * of those that the user has deleted. */
+static int free_disk_space(struct backup_run *b, const struct digest *swarm) {
+    const char *path = b->archive.path;
+    const uint64_t keep = may_prune_early(b) ? b->snapshot.keep : b->archive.count;
+    (void)maintain_prune(&b->archive, keep, b->snapshot.loss_stamp); /* The new snapshot may fit even so. */
+    blocks_close(&b->archive);
+    TRY(blocks_open(&b->archive, path, ARCHIVE_WRITE));
+    return archive_prepare(&b->archive, swarm);
+}
+
 static int take_saved_snapshot(struct backup_run *b, const struct cli_args *args) {
     struct digest swarm;
     b->snapshot.began_ms = sys_wall_ms();
@@ -148,6 +189,9 @@ static int take_saved_snapshot(struct backup_run *b, const struct cli_args *args
         swarm = archive_id_of_space(&swarm, b->space);
     }
     TRY(archive_prepare(&b->archive, &swarm));
+    if (b->snapshot.keep > 0 && b->archive.count > 0 && is_disk_full(&b->archive)) {
+        TRY(free_disk_space(b, &swarm));
+    }
     load_previous(b);
     int rc = CLI_DONE;
     if (!b->space) {
@@ -163,7 +207,7 @@ static int take_saved_snapshot(struct backup_run *b, const struct cli_args *args
         rc = commit_catalog(b);
     }
     if (rc != CLI_DONE) {
-        cli_error("the backup is unfinished, and earlier snapshots are unchanged; run the command again to resume it");
+        cli_error("the backup is unfinished, and the kept snapshots are unchanged; run the command again to resume it");
         return rc;
     }
     (void)unlinkat(b->archive.fd, ARCHIVE_PROGRESS, 0);

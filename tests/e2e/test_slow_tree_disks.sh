@@ -9,7 +9,7 @@ cd "$work" || exit 1
 
 at_end() {
     umount "$work/pool" "$work/ext4/outer/usb" "$work/ext4" "$work/btrfs" "$work/exfat" "$work/ntfs" \
-        "$work/mounted" 2>/dev/null
+        "$work/mounted" "$work/small" 2>/dev/null
 }
 
 attach() { # NAME COMMAND...
@@ -196,6 +196,25 @@ for disk in exfat ntfs; do
     expect 0 'an upload without a loss' shoal 2 sync "$disk/copy" "new-$disk/"
     [ ! -s stderr ] || fail "it warns: $(cat stderr)"
 done
+
+mkdir small
+mount -t tmpfs -o size=7M small small || fail 'cannot mount a small disk'
+expect 0 'a bucket without old versions' shoal 2 bucket create dumps versions=0
+back_up_dump() { # OPTION...
+    random_file dump 2000000
+    shoal 2 put -q dump dumps/dump && shoal 2 backup "$@" small/backup
+}
+for run in 1 2 3; do
+    expect 0 "backup $run" back_up_dump
+done
+expect 1 'the snapshots have filled the disk' back_up_dump --keep 7
+grep -q 'a lower --keep' stderr || fail "no remedy: $(cat stderr)"
+rm small/backup/snapshots/00000001 || fail 'a failed backup has removed a snapshot'
+expect 0 'a deleted snapshot makes space' back_up_dump --keep 7
+expect 1 'for one more' back_up_dump
+expect 0 'the advised --keep' shoal 2 backup --keep 2 small/backup
+expect 0 'leaves intact snapshots' "$SHOAL" backup --verify small/backup
+[ "$(grep -c intact stdout)" = 2 ] || fail "the snapshots are: $(cat stdout)"
 
 mkdir times mounted
 second=$(($(date +%s) + 3600))
