@@ -142,7 +142,7 @@ const struct cli_command command_lost = {
         "A rescue or a rollback can also lose whole files and keys. The swarm then keeps a record of loss:\n"
         "the event, the buckets and spaces that it may concern, and the lost files whose names are known.\n"
         "Until it is accepted, the nodes keep the chunks of these files, backups keep their earlier\n"
-        "snapshots, and mirrors and 'sync --delete' keep their copies. A note summarizes the record.\n"
+        "snapshots, and mirrors and 'sync' keep their copies. A note summarizes the record.\n"
         "Chunks that belong to no known name stay too, as long as the disks have free space.\n\n"
         "The command waits up to a minute for a rescue or a node that is still checking. It exits with status 7\n"
         "if it lists a file, 5 if it lists none but warns that the list is incomplete, and otherwise 0.\n",
