@@ -143,19 +143,25 @@ static int commit_catalog(struct backup_run *b) {
     return saved_snapshot_commit(&b->archive, &b->snapshot);
 }
 
-static bool is_disk_full(const struct archive *archive) {
+static bool has_filled_disk(const struct archive *archive) {
     struct statvfs fs;
     if (fstatvfs(archive->fd, &fs) != 0 || fs.f_blocks == 0) {
         return false;
     }
-    const uint64_t size_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
-    return (uint64_t)fs.f_bavail * fs.f_frsize < MAX(FULL_DISK_BYTES, size_bytes / 100 * FULL_DISK_PERCENT);
+    const uint64_t size_bytes = (uint64_t)fs.f_blocks * fs.f_frsize, free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
+    if (faccessat(archive->fd, ARCHIVE_PROGRESS, F_OK, 0) != 0) {
+        return free_bytes == 0; /* No run has failed, or it could not even begin. */
+    }
+    return free_bytes < MAX(FULL_DISK_BYTES, size_bytes / 100 * FULL_DISK_PERCENT);
 }
 
-/* Whether --keep is lowered, and the last run would have applied it. */
+/* Whether --keep is lowered after a run has filled the disk, and the last complete run would have applied it. */
 static bool may_prune_early(const struct backup_run *b) {
     struct saved_snapshot last;
     bool is_rolled_back = false;
+    if (b->snapshot.keep == 0 || b->snapshot.keep >= b->archive.count || !has_filled_disk(&b->archive)) {
+        return false;
+    }
     if (saved_snapshot_read(&b->archive, b->archive.numbers[b->archive.count - 1], &last) != CLI_DONE) {
         return false;
     }
@@ -167,12 +173,10 @@ static bool may_prune_early(const struct backup_run *b) {
            !is_rolled_back;
 }
 
-/* A full disk cannot take the snapshot after which the old ones would go. If all must stay, this still frees the blocks
- * of those that the user has deleted. */
+/* A full disk cannot take the snapshot after which the old ones would go. */
 static int free_disk_space(struct backup_run *b, const struct digest *swarm) {
     const char *path = b->archive.path;
-    const uint64_t keep = may_prune_early(b) ? b->snapshot.keep : b->archive.count;
-    (void)maintain_prune(&b->archive, keep, b->snapshot.loss_stamp); /* The new snapshot may fit even so. */
+    (void)maintain_prune(&b->archive, b->snapshot.keep, b->snapshot.loss_stamp); /* The new snapshot may fit even so. */
     blocks_close(&b->archive);
     TRY(blocks_open(&b->archive, path, ARCHIVE_WRITE));
     return archive_prepare(&b->archive, swarm);
@@ -189,7 +193,7 @@ static int take_saved_snapshot(struct backup_run *b, const struct cli_args *args
         swarm = archive_id_of_space(&swarm, b->space);
     }
     TRY(archive_prepare(&b->archive, &swarm));
-    if (b->snapshot.keep > 0 && b->archive.count > 0 && is_disk_full(&b->archive)) {
+    if (may_prune_early(b)) {
         TRY(free_disk_space(b, &swarm));
     }
     load_previous(b);

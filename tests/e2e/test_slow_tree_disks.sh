@@ -209,9 +209,7 @@ for run in 1 2 3; do
 done
 expect 1 'the snapshots have filled the disk' back_up_dump --keep 7
 grep -q 'a lower --keep' stderr || fail "no remedy: $(cat stderr)"
-rm small/backup/snapshots/00000001 || fail 'a failed backup has removed a snapshot'
-expect 0 'a deleted snapshot makes space' back_up_dump --keep 7
-expect 1 'for one more' back_up_dump
+[ -f small/backup/snapshots/00000001 ] || fail 'a failed backup has removed a snapshot'
 expect 0 'the advised --keep' shoal 2 backup --keep 2 small/backup
 expect 0 'leaves intact snapshots' "$SHOAL" backup --verify small/backup
 [ "$(grep -c intact stdout)" = 2 ] || fail "the snapshots are: $(cat stdout)"
