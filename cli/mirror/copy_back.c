@@ -25,18 +25,22 @@ static bool has_invented_mode(const struct transfer *t, const struct tree_entry 
 /* These are the causes for which a sync in the other direction advises copying back. */
 static bool may_have_lost_files(const struct transfer *t) {
     const struct tree *folder = t->target_side.tree, *copy = t->source_side.tree;
-    char bucket[SHOAL_BUCKET_MAX + 1], hold[PATH_MAX];
+    char bucket[SHOAL_BUCKET_MAX + 1], hold[PATH_MAX], bookmark[PATH_MAX];
     struct shoal_digest id;
     uint64_t stamp;
     (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(t->to, "/"), t->to);
-    if (losses_stamp(t->target_side.shoal, bucket, &stamp) != CLI_DONE || stamp != 0) {
-        return true;
-    }
     state_find_file(folder, copy, STATE_HOLD, hold);
     if (!state_is_absent(hold) || shoal_swarm_id(t->target_side.shoal, &id) != 0) {
         return true;
     }
-    return state_has_other_id(folder, copy, STATE_LAST_SWARM, &id) || state_has_other_id(folder, copy, "", &id);
+    if (state_has_other_id(folder, copy, STATE_LAST_SWARM, &id) || state_has_other_id(folder, copy, "", &id)) {
+        return true;
+    }
+    state_find_swarm_file(folder, copy, &id, STATE_BOOKMARK, bookmark);
+    if (state_is_absent(bookmark) && !t->options->plan.keeps_newer) {
+        return false; /* an ordinary upload */
+    }
+    return losses_stamp(t->target_side.shoal, bucket, &stamp) != CLI_DONE || stamp != 0;
 }
 
 /* Returns true for a file that becomes private. */

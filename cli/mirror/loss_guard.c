@@ -10,6 +10,7 @@
 #include "cli/tree/file_time.h"
 #include "cli/tree/held_deletions.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/time_units.h"
 #include "node/system/system.h"
 
@@ -46,7 +47,7 @@ void loss_guard_close(struct loss_guard *guard) {
 static int load(struct loss_guard *guard, struct shoal *source) {
     struct shoal_bookmark_token stored;
     TRY(cli_report_last(shoal_swarm_id(source, &guard->swarm)));
-    state_find_swarm_file(guard->source, guard->target, &guard->swarm, "bookmark", guard->bookmark_file);
+    state_find_swarm_file(guard->source, guard->target, &guard->swarm, STATE_BOOKMARK, guard->bookmark_file);
     state_find_swarm_file(guard->source, guard->target, &guard->swarm, "cleared", guard->cleared_file);
     if (sys_read_file(AT_FDCWD, guard->bookmark_file, 0, &stored, sizeof(stored)) == (ssize_t)sizeof(stored)) {
         guard->bookmark = stored;
@@ -118,10 +119,34 @@ static bool is_newer(const struct tree_entry *entry, const struct tree_entry *co
     return entry->stored_ms > copied_ms && entry_modified_ns(entry) > entry_modified_ns(copy);
 }
 
+static void note_event_time(void *ctx, const struct shoal_loss *event) {
+    uint64_t *latest_ms = ctx;
+    *latest_ms = event->repeats > 0 ? UINT64_MAX : MAX(*latest_ms, event->time_ms);
+}
+
+/* Returns UINT64_MAX if that time is unknown. */
+static uint64_t read_last_loss_ms(const struct loss_guard *guard, struct shoal *source) {
+    uint64_t latest_ms = 0;
+    if (guard->is_unsure || guard->stamp == 0 || guard->stamp == LOSSES_UNRECORDED) {
+        return UINT64_MAX;
+    }
+    if (losses_each(source, guard->bucket, SHOAL_LOSS_PENDING, note_event_time, &latest_ms) != CLI_DONE) {
+        return UINT64_MAX;
+    }
+    return latest_ms;
+}
+
+/* An old version that returns from a backup has a new storage time too. */
+static bool was_written_after(const struct tree_entry *entry, uint64_t time_ms) {
+    const int64_t modified_ns = entry_modified_ns(entry);
+    return entry->stored_ms > time_ms && modified_ns > 0 && (uint64_t)modified_ns / NS_PER_MS > time_ms;
+}
+
 void loss_guard_mark(struct loss_guard *guard, struct transfer *t) {
+    const uint64_t loss_ms = read_last_loss_ms(guard, t->source_side.shoal);
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
-        if (!entry->is_directory && is_held(guard, entry)) {
+        if (!entry->is_directory && is_held(guard, entry) && !was_written_after(entry, loss_ms)) {
             const struct tree_entry *copy = entries_find_key(&t->destination, entry);
             /* A restore gives every file a new storage time. */
             entry->hints.may_be_outdated = copy && (guard->stamp == LOSSES_UNRECORDED || !is_newer(entry, copy));

@@ -23,8 +23,24 @@ static void read_losses(void *ctx, struct transfer *t) {
     loss_guard_read(&run->guard, t->source_side.shoal, t->options->dry_run);
 }
 
+/* A copy within one swarm, or with --at, is the usual way to return to older versions. */
+static bool may_replace_last_copy(const struct transfer *t) {
+    if (t->source_side.tree->swarm == t->target_side.tree->swarm || t->options->at_ms != LISTING_NOW) {
+        return false;
+    }
+    for (size_t i = 0; i < t->destination.count; i++) {
+        if (!t->destination.all[i]->is_directory) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void trees_listed(void *ctx, struct transfer *t) {
     struct single_run *run = ctx;
+    if (!t->options->plan.delete_extra && may_replace_last_copy(t)) {
+        loss_guard_open(&run->guard, t->source_side.tree, t->target_side.tree);
+    }
     read_losses(run, t);
     loss_guard_save(&run->guard); /* before any copy, because the run may be killed */
     loss_guard_mark(&run->guard, t);
@@ -89,7 +105,7 @@ int mirror_run_once(const struct mirror_options *options, struct tree_options *t
     struct single_run run = {0};
     tree->hooks = (struct tree_hooks){
         .begun = read_losses, .listed = trees_listed, .planned = plan_made, .applied = plan_applied, .ctx = &run};
-    if (tree->plan.delete_extra || tree->at_ms == LISTING_NOW) { /* --at requests older versions. */
+    if (tree->plan.delete_extra) {
         loss_guard_open(&run.guard, source, target);
     }
     /* Between folders, only a file that was written in a mount is compared by size and time. */

@@ -9,6 +9,7 @@
 #define ID_TEXT_SIZE HEX_SIZE(DIGEST_SIZE) /* in the file, a newline replaces the final zero */
 #define STATE_LAST_SWARM ".last-swarm"     /* The suffix for the id of a single sync's source. A mirror's has none. */
 #define STATE_HOLD ".hold"
+#define STATE_BOOKMARK "bookmark" /* a kind for state_find_swarm_file */
 
 /* Writes the path of the pair's file with this suffix, or "" if there is no state directory. */
 void state_find_file(const struct tree *source, const struct tree *target, const char *suffix, char out[PATH_MAX]);

@@ -27,6 +27,7 @@ cp -a 1 2 3 image
 for node in 1 2 3; do launch "$node"; done
 await 1 2 3
 store late 3
+must shoal 1 sync --back dated dated/
 echo late >backdated
 touch -d @1700000000 backdated
 must shoal 1 put backdated dated/file
@@ -49,6 +50,10 @@ grep -q -- "--only '/file' instead of --update" stderr || fail "no remedy for an
 must shoal 1 sync --only /file dated dated/
 expect 0 'its remedy ends the hold' shoal 1 sync --back dated dated/
 must cmp backdated dated/file
+echo first | must shoal 1 put - dated/v1/file
+echo second | must shoal 1 put - dated/v2/file
+must shoal 1 sync --back live dated/v2/
+expect 0 'a return to a version from after the loss' shoal 1 sync --back live dated/v1/
 
 roll_back
 refused 7 'rolled back.*--snapshot 1' 'a backup notices, without any space' shoal 1 backup backup
