@@ -5,7 +5,8 @@
 #include <stdbool.h>
 #include <string.h>
 
-#define WEB_SPACES "s3-system/web-" /* the nodes reserve only "s3-system/" for admins */
+#include "node/base/s3_config.h"
+
 #define WEB_USED_LINKS_SPACE WEB_SPACES "logins"
 #define WEB_SESSIONS_SPACE WEB_SPACES "sessions"
 #define WEB_SHARES_SPACE WEB_SPACES "shares"

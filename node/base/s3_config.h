@@ -12,6 +12,8 @@
 #define S3_NOTIFY_ROW "notify/"
 #define S3_NOTIFY_ROW_FORMAT S3_NOTIFY_ROW "%s/%" PRIu64
 
+#define WEB_SPACES "s3-system/web-" /* the sessions and share links of dashboards; see cli/term/web_spaces.h */
+
 /* For `shoal key review` (cli/bucket/review.h). */
 #define S3_REVIEW_ROWS "review/"
 #define S3_REVIEW_LOST_ROW S3_REVIEW_ROWS "lost" /* empty; the space is known to lack rows */

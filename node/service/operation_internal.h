@@ -92,7 +92,7 @@ struct service_request {
     struct channel *channel;  /* NULL if the client is gone; responses are then dropped */
     bool is_counted;          /* in all->count */
     bool is_write;            /* see request_begin_write */
-    bool relies_on_s3_keys;   /* its client admits users by this history's keys and policies */
+    bool admits_users;        /* its client admits users by this history's keys and policies */
     bool offered;             /* PUT: `work` is a struct offered_put */
     bool checks_body;         /* `body` collects the body for the rights check */
     bool may_change_space;    /* TRANSACT: the rights allow steps that write */

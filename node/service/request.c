@@ -126,12 +126,12 @@ bool request_begin_write(struct service_request *r) {
 }
 
 bool request_has_doubtful_keys(const struct service_request *r) {
-    return r->relies_on_s3_keys && roster_is_suspended(r->node->roster);
+    return r->admits_users && roster_is_suspended(r->node->roster);
 }
 
 void request_refuse_doubtful_keys(struct service_request *r) {
     request_refuse(r, ERR_UNAVAILABLE,
-                   "S3 keys cannot be confirmed, because the swarm has two histories; see 'shoal status'");
+                   "access cannot be confirmed, because the swarm has two histories; see 'shoal status'");
 }
 
 void request_reply_rows(struct service_request *r, const struct client_message *message, const void *rows,

@@ -87,13 +87,19 @@ static bool is_write(const struct operation *op, const struct client_message *me
     return op->rule.access == ACCESS_WRITE;
 }
 
-/* The dashboard does this for each request of an S3 user. A backup reads ranges instead. */
-static bool looks_up_s3_key(const struct client_message *message) {
-    static const struct space_keys rows = {.span = SPACE_PREFIX, .key = {S3_KEY_ROW, sizeof(S3_KEY_ROW) - 1}};
-    if (message->kind != CLIENT_KEYS || !space_is_s3_config(message->u.space.name)) {
+static bool has_prefix(struct space_text text, const char *prefix) {
+    return text.size >= strlen(prefix) && memcmp(text.bytes, prefix, strlen(prefix)) == 0;
+}
+
+/* The dashboard looks up a session, a share link or an S3 key for each request. A backup reads ranges instead. */
+static bool looks_up_credential(const struct client_message *message) {
+    if (message->kind != CLIENT_KEYS || message->u.space.keys.span != SPACE_ONE) {
         return false;
     }
-    return message->u.space.keys.span == SPACE_ONE && space_keys_contain(&rows, message->u.space.keys.key);
+    if (space_is_s3_config(message->u.space.name)) {
+        return has_prefix(message->u.space.keys.key, S3_KEY_ROW);
+    }
+    return has_prefix(message->u.space.name, WEB_SPACES);
 }
 
 /* Each exported operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX, and a longer text omits the series that are
@@ -159,7 +165,7 @@ static void begin(struct channel *channel, const struct operation *op, const str
     if (is_write(op, message) && !request_begin_write(r)) {
         return;
     }
-    r->relies_on_s3_keys = channel->client.is_s3_gateway || looks_up_s3_key(message);
+    r->admits_users = channel->client.is_s3_gateway || looks_up_credential(message);
     if (request_has_doubtful_keys(r)) {
         request_refuse_doubtful_keys(r);
         return;

@@ -132,6 +132,7 @@ revoked_meanwhile() {
     responds 503 /docs/common || fail 'the suspended side accepts an S3 key'
     wait_for 60 'an unhealthy gateway' responds 503 /_shoal/health
     refused 5 'two histories' "the dashboard's lookup of a key" shoal 1 kv get s3-system/config key/app
+    refused 5 'two histories' 'or of a share link' shoal 1 kv get s3-system/web-shares any
     expect 5 'a login that the rescue has revoked' "$SHOAL" cat -s old docs/common
 
     start 2

@@ -10,6 +10,7 @@
 #include "node/service/connection_internal.h"
 #include "node/service/remote.h"
 #include "node/swarm/client_records.h"
+#include "node/swarm/rivals.h"
 
 #define CLAIMS_KNOWN_KEY 4
 #define LOGS_IN 8
@@ -58,6 +59,7 @@ void net_close(struct net_conn *c) { CHECK(!c->closed); c->closed = true; }
 const char *net_peer_name(const struct net_conn *c) { return "attacker"; }
 const struct service_params *service_node(const struct service *s) { return &s->params; }
 const uint8_t *roster_swarm_id(const struct roster *r) { return swarm; }
+bool roster_is_suspended(const struct roster *r) { return false; }
 uint64_t roster_wall_ms(struct roster *r) { return 1000; }
 void roster_note_connection(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE]) {}
 uint32_t roster_access_nodes(struct roster *r, struct access_node out[ACCESS_NODES_MAX]) { return 0; }
