@@ -137,7 +137,7 @@ int access_review_detect_loss(struct shoal *shoal) {
 }
 
 void access_review_print_advice(const char *dir_option) {
-    printf("A removed S3 key may now work again, and a bucket policy may be outdated or gone.\n"
-           "If you use S3, check the running swarm's keys and public buckets with 'shoal key review%s'.\n",
+    printf("A removed S3 key or share link may now work again, and a bucket policy may be outdated or gone.\n"
+           "If you use them, check the running swarm with 'shoal key review%s'.\n",
            dir_option);
 }

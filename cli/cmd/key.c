@@ -12,6 +12,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
+#include "cli/term/web_spaces.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/system/console.h"
@@ -439,6 +440,26 @@ static int print_buckets_access(const struct key_command *c) {
     return exit_code;
 }
 
+static void print_share_link(const struct shoal_key *row) {
+    json_t *record = json_loadb(row->value, row->value_size, 0, NULL);
+    const char *name = json_string_value(json_object_get(record, "name"));
+    if (name) {
+        format_planned("share link to", name);
+        format_planned("  revoke it with: shoal kv rm " WEB_SHARES_SPACE, row->key);
+    }
+    json_decref(record);
+}
+
+static int print_share_links(const struct key_command *c) {
+    const struct shoal_key *row;
+    struct shoal_op *op = shoal_kv_list(c->shoal, WEB_SHARES_SPACE, "", NULL);
+    int status;
+    while ((status = shoal_key_next(op, &row)) == 0) {
+        print_share_link(row);
+    }
+    return cli_end_lookup(op, status);
+}
+
 static int review_access(const struct key_command *c) {
     struct access_review review;
     if (c->yes) {
@@ -448,6 +469,7 @@ static int review_access(const struct key_command *c) {
     }
     TRY(print_keys(c, true));
     TRY(print_buckets_access(c));
+    (void)print_share_links(c); /* Their arc may lack a quorum, which must not stop the review of the keys. */
     TRY(access_review_load(c->shoal, &review));
     (void)access_review_find_rollback(c->shoal, 0, &review);
     const struct shoal_reason *reason = access_review_reason(&review);

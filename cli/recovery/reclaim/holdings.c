@@ -81,7 +81,9 @@ struct tree_index {
 static void add_inode(void *ctx, const char *name, const struct shoal_fs_stat *stat) {
     const struct tree_index *t = ctx;
     const struct inode_state state = {stat->inode, stat->content, (uint64_t)stat->modified_ns};
+    const struct inode_access access = {stat->inode, stat->mode, stat->uid, stat->gid};
     add_fact(t->holdings, HOLDS_INODE, t->access.bucket, &stat->inode, sizeof(stat->inode), 1 + stat->content);
+    add_fact(t->holdings, HOLDS_INODE_ACCESS, t->access.bucket, &access, sizeof(access), 1);
     if (S_ISDIR(stat->mode)) {
         add_fact(t->holdings, HOLDS_DIRECTORY, name, "", 0, (uint64_t)stat->gid << 32 | stat->mode);
         add_fact(t->holdings, HOLDS_OWNER, name, &stat->uid, sizeof(stat->uid), 1);

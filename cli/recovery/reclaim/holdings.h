@@ -18,13 +18,18 @@ enum holding {
     HOLDS_DIRECTORY,   /* path -> its group (32 bits), and its mode (32) */
     HOLDS_OWNER,       /* path of a directory, user id */
     HOLDS_KEY,         /* space, holdings_key_digest() */
-    HOLDS_SPACE        /* space -> its incarnation */
+    HOLDS_SPACE,       /* space -> its incarnation */
+    HOLDS_INODE_ACCESS /* bucket, struct inode_access */
 };
 enum bucket_holding { BUCKET_IS_MISSING = 1, BUCKET_IS_PRESENT };
 
 /* Two histories can give one number and count to different content, but hardly the same time. */
 struct inode_state {
     uint64_t inode, content, modified_ns;
+};
+
+struct inode_access {
+    uint64_t inode, mode, uid, gid;
 };
 
 struct holdings {

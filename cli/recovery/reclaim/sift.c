@@ -9,6 +9,7 @@
 #include "cli/backup/merge.h"
 #include "cli/backup/save.h"
 #include "cli/backup/selection.h"
+#include "cli/recovery/reclaim/lost_changes.h"
 #include "cli/term/format.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -103,7 +104,8 @@ static void count_item(struct sift *s, const struct digest *id, enum item_class 
     static const char *const words[ITEM_CLASSES] = {[ITEM_REMOVED] = "removed",
                                                     [ITEM_UNDECIDED] = "undecided",
                                                     [ITEM_UNREADABLE] = "unreadable",
-                                                    [ITEM_ASIDE] = "unmergeable"};
+                                                    [ITEM_ASIDE] = "unmergeable",
+                                                    [ITEM_CHANGED] = "changed"};
     char plain[SHOAL_NAME_MAX + 1];
     if (s->is_verifying && class == ITEM_COPIED) {
         add_receipt(s, id);
@@ -395,6 +397,45 @@ static void note_shared(struct sift *s, const struct catalog_item *file) {
     }
 }
 
+/* ---- changes of metadata ---- */
+
+static void report_changes(struct sift *s, const char *name, const char *changes) {
+    if (changes[0] != '\0') {
+        count_item(s, &(const struct digest){0}, ITEM_CHANGED, "file", name);
+        printf("  in the source: %s\n", changes);
+    }
+}
+
+static void sift_inode_changes(struct sift *s, const struct catalog_item *file) {
+    struct sifted_inode i;
+    char changes[PHRASE_SIZE] = "";
+    read_inode(file->name, file->value, &i);
+    const bool is_aside = json_object_get(i.version, "aside") != NULL;
+    if (!is_aside && is_shared_inode(s, &i) && sift_fate_at(s, tree_position(i.bucket)) != FATE_REMOVED) {
+        lost_changes_of_inode(s->holdings, i.bucket, &i.stat, changes);
+        report_changes(s, file->name, changes);
+    }
+}
+
+/* Only a version that was changed in place has a revision. */
+static void sift_changes(struct sift *s, const struct catalog_item *file) {
+    const json_t *versions = json_object_get(file->value, "versions");
+    if (catalog_file_is_fs(file->value)) {
+        sift_inode_changes(s, file);
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(versions); i++) {
+        const json_t *version = json_array_get(versions, i);
+        struct saved_version saved;
+        char changes[PHRASE_SIZE] = "";
+        if (json_object_get(version, "revision") && sift_fate_at(s, file_position(file->name)) != FATE_REMOVED) {
+            CHECK(catalog_get_version(version, &saved));
+            lost_changes_of_version(s->holdings->shoal, file->name, &saved, changes);
+            report_changes(s, file->name, changes);
+        }
+    }
+}
+
 /* ---- spaces, buckets and fences ---- */
 
 static uint64_t space_position(const char *name) {
@@ -591,6 +632,9 @@ int sift_select(struct sift *s) {
     }
 
     sift_items(s);
+    if (s->past->has_open_loss && s->evidence.is_related && state->superseded_ms == 0) {
+        each_item(s, CATALOG_KIND("file"), sift_changes);
+    }
     each_item(s, CATALOG_KIND("fence"), sift_fence);
     each_item(s, CATALOG_KIND("intent"), sift_intent);
     return select_access(s);

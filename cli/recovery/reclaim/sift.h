@@ -14,6 +14,7 @@ enum item_class {
     ITEM_UNDECIDED,  /* lost or removed */
     ITEM_UNREADABLE, /* it would be selected, but some of its content is nowhere */
     ITEM_ASIDE,      /* it would be selected, but no merge can store it */
+    ITEM_CHANGED,    /* in addition to ITEM_SHARED: the swarm may have lost a change of its metadata */
     ITEM_SELECTED,
     ITEM_CLASSES
 };

@@ -1,0 +1,15 @@
+/* Describes the changes of metadata that only a source has, for files whose content the swarm has too. They may have
+ * restricted access, or locked a version. Each function writes the source's values, or nothing if they are equal. */
+#ifndef SHOAL_RECLAIM_LOST_CHANGES_H
+#define SHOAL_RECLAIM_LOST_CHANGES_H
+
+#include "cli/lib/shoal_fs.h"
+#include "cli/recovery/reclaim/holdings.h"
+#include "node/base/phrase.h"
+
+void lost_changes_of_version(struct shoal *shoal, const char *name, const struct saved_version *saved,
+                             char out[PHRASE_SIZE]);
+void lost_changes_of_inode(const struct holdings *h, const char *bucket, const struct shoal_fs_stat *saved,
+                           char out[PHRASE_SIZE]);
+
+#endif
