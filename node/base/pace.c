@@ -12,12 +12,13 @@
 #define SUBSTANTIAL_PARTS 8 /* Waits count as a limit once they fill this part of a period. */
 #define LIMIT_SHOWN_MS (2 * PACE_PERIOD_MS)
 
-/* Some shares are a little less than a half and an eighth, because clients also lose time to the changes of groups. */
+/* A rebuild's bytes cost more seeks than those of a stream. Rebalancing gets less than an eighth, because clients also
+ * lose time to the changes of groups. */
 static const struct {
     uint64_t time_percent, bytes_percent; /* of a period */
     enum pace_limit limit;
 } shares[] = {
-    [PACE_RESTORE] = {50, 40, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, 10, PACE_LIMIT_REBALANCE_SHARE}};
+    [PACE_RESTORE] = {50, 30, PACE_LIMIT_RESTORE_SHARE}, [PACE_REBALANCE] = {10, 10, PACE_LIMIT_REBALANCE_SHARE}};
 
 /* Writers that wait for the disk of another node look idle here, and more work would prolong their wait. A pause
  * therefore counts only once it has outlasted the activity before it. */

@@ -80,7 +80,7 @@ TEST(long_work_starts_early_enough_but_is_never_shut_out) {
 }
 
 TEST(a_rebuild_gets_its_share_of_the_bytes_beside_a_stream) {
-    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .client_bytes = 3 * MIB / 4 * 60 / 40};
+    struct load l = {.has_clients = true, .store = PACE_OF_CHUNKS, .client_bytes = 3 * MIB / 4 * 70 / 30};
     (void)state;
     assert_in_range(run_period(&l, PACE_RESTORE), STEPS * 3 / 4 - 1, STEPS * 3 / 4 + 1);
 }
