@@ -51,7 +51,13 @@ static bool is_restoring(const struct groups *g, uint32_t group, uint32_t node) 
     if (groups_member_role(g, node) != MEMBER_STEADY || !groups_places(g, group, node)) {
         return false;
     }
-    return background_purpose(g, group, node) == PACE_RESTORE && !rebuild_space_is_short_at(g, node);
+    if (background_purpose(g, group, node) != PACE_RESTORE) {
+        return false;
+    }
+    if (node == groups_self(g)) {
+        return rebuild_space_is_ample(g, group);
+    }
+    return !rebuild_space_is_short_at(g, node);
 }
 
 void copies_add_restoring(const struct chunks *chunks, struct copies *c, uint32_t group) {
@@ -127,6 +133,17 @@ static bool is_stored(void *copies, uint64_t replica) {
 
 static bool is_possible(void *copies, uint64_t replica) {
     return state_of(copies, replica) != COPY_REFUSED;
+}
+
+bool copies_refused(const struct copies *c) {
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct raft_replica *row = raft_config_find_node(&c->config, c->all[i].node);
+        const bool is_learner = row && row->flags == RAFT_LEARNER;
+        if (c->all[i].state == COPY_REFUSED && !is_learner) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool copies_durable(struct copies *c) {

@@ -41,6 +41,7 @@ void copies_add_restoring(const struct chunks *chunks, struct copies *c, uint32_
 const struct copy *copies_source(const struct chunks *chunks, const struct copy *copy);
 /* A witness needs a copy only if too many other voters are unreachable, are full or keep failing. */
 bool copies_is_needed(const struct chunks *chunks, const struct copy *copy);
+bool copies_refused(const struct copies *c); /* by a voter with a full disk */
 bool copies_durable(struct copies *c);
 bool copies_possible(struct copies *c);     /* it is durable, or may become so */
 bool copies_before(const struct copies *c); /* some node already had the chunk */

@@ -113,10 +113,8 @@ void chunk_writer_flush(struct chunk_writer *writer) {
 bool chunk_writer_was_refused(const struct chunk_writer *writer) {
     const struct chunk_write *c;
     TAILQ_FOREACH(c, &writer->chunks->writes, link) {
-        for (uint32_t i = 0; c->writer == writer && i < c->copies.count; i++) {
-            if (c->copies.all[i].state == COPY_REFUSED) {
-                return true;
-            }
+        if (c->writer == writer && copies_refused(&c->copies)) {
+            return true;
         }
     }
     return false;

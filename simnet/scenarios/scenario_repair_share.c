@@ -17,6 +17,8 @@
 #define STEP_MS 10
 #define SETTLE_MS 400 /* The running fetches end within this time. */
 #define SOON_MS 30000
+#define NEW_FILES 10
+#define MIB (UINT64_C(1) << 20)
 
 enum load { LOAD_NONE, LOAD_LIGHT, LOAD_WRITES, LOAD_READS };
 
@@ -195,25 +197,48 @@ static uint64_t count_stored_chunks(const struct filling *f) {
     return count;
 }
 
+/* Returns the number of chunks that the new node has received without a repair, in total. */
+static uint64_t put_new_files(const struct filling *f, uint32_t host) {
+    struct script *s = f->fixture->script;
+    fixture_run_for(f->fixture, PACE_PERIOD_MS);
+    for (int i = 0; i < NEW_FILES; i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "new%" PRIu32 "-%d", host, i);
+        script_expect(s, fixture_put(f->fixture, host, name, CHUNKY) == 0, "the put of %s fails", name);
+    }
+    fixture_run_for(f->fixture, PACE_PERIOD_MS);
+    return s->failed ? 0 : count_stored_chunks(f) - node_metrics(node_of(f, NEWCOMER))->chunks_repaired;
+}
+
+/* The disk still takes chunks, but has less than the margin of a rebuild. */
+static void leave_little_space(const struct filling *f) {
+    f->fixture->stage.swarm.low_on_disk = true;
+    for (uint64_t free_bytes = 260 * MIB; free_bytes > 0 && !f->fixture->script->failed; free_bytes -= MIB / 4) {
+        sim_disk_fill(fixture_host(f->fixture, NEWCOMER), free_bytes);
+        if (node_metrics(node_of(f, NEWCOMER))->disk_usable_bytes <= 2 * MIB) {
+            return;
+        }
+    }
+}
+
 void scenario_rebuild_new_chunks(struct script *s) {
-    enum { NEW_FILES = 10 };
-    const struct filling f = begin_filling(s, NEWCOMER, 480);
+    const struct filling f = begin_filling(s, NEWCOMER, 440);
     const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = CLIENT_BANDWIDTH_MIN};
     fixture_run_for(f.fixture, PACE_PERIOD_MS);
     (void)fixture_exchange(f.fixture, NEWCOMER, &limit);
-    for (int i = 0; i < NEW_FILES; i++) {
-        char name[USER_NAME_SIZE];
-        (void)snprintf(name, sizeof(name), "new%d", i);
-        script_expect(s, fixture_put(f.fixture, 1, name, CHUNKY) == 0, "the put of %s fails", name);
-    }
-    fixture_run_for(f.fixture, PACE_PERIOD_MS);
+    const uint64_t sent = put_new_files(&f, 1);
+    script_expect(s, sent >= NEW_FILES, "the writer sends only %" PRIu64 " chunks to the learner", sent);
 
-    if (!s->failed) {
-        const uint64_t sent = count_stored_chunks(&f) - node_metrics(node_of(&f, NEWCOMER))->chunks_repaired;
-        script_expect(s, sent >= NEW_FILES, "the writer sends only %" PRIu64 " chunks to the learner", sent);
-    }
+    leave_little_space(&f);
+    fixture_run_for(f.fixture, PACE_PERIOD_MS); /* The node frees its spare space. */
+    leave_little_space(&f);
+    script_expect(s, put_new_files(&f, 2) <= sent, "a writer fills the last space of a learner");
+    script_expect(s, put_new_files(&f, NEWCOMER) <= sent, "a learner fills its own last space");
+
+    sim_disk_fill(fixture_host(f.fixture, NEWCOMER), SIM_DISK_EMPTY);
     (void)fixture_exchange(f.fixture, NEWCOMER, &(const struct client_message){.kind = CLIENT_BANDWIDTH});
-    end_filling(&f);
+    limit_links(&f, 0);
+    fixture_end(f.fixture);
 }
 
 /* The clients write to an arc that the new node does not get, so only its sources see them. */
