@@ -79,7 +79,8 @@ struct tree_entry {
     struct {
         bool taken;        /* by the filter */
         bool is_protected; /* destination: it or something below it must stay */
-        bool has_files;    /* source: it is a file, or one is below it */
+        bool has_files;    /* it is a file, or one is below it */
+        bool lacks_disk;   /* source: a mount point without its disk, or a directory in one */
         bool blocked;      /* source: it cannot be transferred, which an action may also find */
         bool changes;      /* source: it is transferred, or its content changes */
     } plan;

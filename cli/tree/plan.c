@@ -116,10 +116,26 @@ static bool is_hidden_in_source(const struct planner *p, const struct tree_entry
     return false;
 }
 
-/* Sets has_files in the source, from the leaves up. A mount point whose disk is missing looks like an empty directory.
+/* A root is not recorded as a mount point, so it counts as one only if its mode would widen access. */
+static bool hides_disk(const struct tree_entry *bare) {
+    const struct tree_entry *stored = bare->counterpart;
+    if (!stored || !stored->plan.has_files || stored->metadata.mode == 0 || bare->is_mount) {
+        return false;
+    }
+    if (!bare->parent) {
+        return (bare->metadata.mode & ~stored->metadata.mode & (S_IRWXG | S_IRWXO)) != 0;
+    }
+    return stored->is_mount;
+}
+
+/* Sets has_files, from the leaves up. A mount point whose disk is missing looks like an empty directory.
  * It therefore inherits is_mount from the destination until it has files or --allow-empty accepts it, so that
  * find_unmounted can prevent the deletion of its stored files. */
 static void mark_files_and_mounts(struct planner *p) {
+    for (size_t i = p->destination->count; i-- > 1;) {
+        const struct tree_entry *entry = p->destination->all[i];
+        entry->parent->plan.has_files |= entry->plan.has_files || !entry->is_directory;
+    }
     for (size_t i = p->source->count; i-- > 0;) {
         struct tree_entry *entry = p->source->all[i];
         entry->plan.has_files |= !entry->is_directory || entry->hints.has_other_files;
@@ -127,6 +143,7 @@ static void mark_files_and_mounts(struct planner *p) {
             entry->parent->plan.has_files |= entry->plan.has_files;
         }
         const bool is_bare = !entry->plan.has_files && !p->options->allow_empty;
+        entry->plan.lacks_disk = is_bare && p->options->direction == PLAN_STORE && hides_disk(entry);
         if (entry->counterpart && (!entry->parent || is_bare)) {
             entry->is_mount |= entry->counterpart->is_mount;
         }
@@ -287,7 +304,7 @@ static bool is_unchanged(const struct planner *p, const struct tree_entry *entry
         return entry->hints.is_equal;
     }
     const bool ignores_metadata = has_only_content(other) && !S_ISLNK(entry->metadata.mode);
-    if (ignores_metadata && entry->is_directory) {
+    if (entry->plan.lacks_disk || (ignores_metadata && entry->is_directory)) {
         return true;
     }
     if (!ignores_metadata && !is_copy_of_object(p, entry) && !same_held_metadata(p, entry)) {
@@ -374,6 +391,7 @@ static void find_obstacles(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
         struct tree_entry *entry = p->source->all[i];
         entry->staged = entry->parent ? entry->parent->staged : NULL;
+        entry->plan.lacks_disk |= entry->parent && entry->parent->plan.lacks_disk;
         entry->plan.blocked = entry->parent && entry->parent->plan.blocked;
         if (!entry->plan.taken || entry->plan.blocked) {
             continue;

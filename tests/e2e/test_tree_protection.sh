@@ -142,7 +142,7 @@ at_end() {
 }
 create data/top data/emptied/file
 mkdir data/disk
-if mount -t tmpfs none data/disk 2>/dev/null; then
+if mount -t tmpfs -o mode=700 none data/disk 2>/dev/null; then
     create data/disk/only
     expect 0 "a backup with the disk" shoal 1 sync data b/data/
     expect 0 "a backup of one file system" shoal 1 sync -x data b/one/
@@ -153,6 +153,10 @@ if mount -t tmpfs none data/disk 2>/dev/null; then
     expect 0 "a backup without the disk" shoal 1 sync data b/data/
     expect 1 "an empty mount point" shoal 1 sync --delete data b/data/
     says "b/data/disk: the source has no files"
+    expect 1 "a hold" shoal 1 sync --delete --hold data b/data/
+    expect 0 "the mount point as the source" shoal 1 sync data/disk b/data/disk/
+    expect 0 "a restore of the disk" shoal 1 get -r b/data/ with-disk
+    [ "$(stat -c %a with-disk/disk)" = 700 ] || fail "the mode of the bare mount point is stored"
     rmdir data/disk
     expect 1 "a missing mount point" shoal 1 sync --delete data b/data/
     says "b/data/disk: the source has no files"
