@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/tree/directory_internal.h"
@@ -217,17 +218,37 @@ static int open_link(struct tree_file *file) {
     return CLI_DONE;
 }
 
-/* A file system without modes invents them, so a changed file keeps the mode and the owner of its stored copy. */
+/* New content gets no capabilities, as it gets no set-ID bits. */
+static void keep_stored_xattrs(const struct file_metadata *stored, struct file_metadata *m) {
+    if (stored->xattrs_size == 0 || !metadata_knows_xattrs(stored)) {
+        return;
+    }
+    metadata_release(m);
+    m->mode = stored->mode;
+    m->flags = (m->flags & ~METADATA_NO_XATTRS) | (stored->flags & METADATA_MORE_XATTRS);
+    m->xattrs = malloc(stored->xattrs_size);
+    CHECK(m->xattrs);
+    memcpy(m->xattrs, stored->xattrs, stored->xattrs_size);
+    m->xattrs_size = stored->xattrs_size;
+    file_xattrs_remove(m->xattrs, &m->xattrs_size, "security.capability");
+}
+
+/* A file system without modes invents them, so a changed or renamed file keeps the access of its stored copy. */
 static void keep_stored_access(struct tree_entry *entry) {
-    const struct tree_entry *stored = entry->counterpart;
+    const struct tree_entry *stored = entry->counterpart ? entry->counterpart : entry->origin;
     struct file_metadata *m = &entry->metadata;
-    if (entry->hints.has_lost_mode) {
+    if (entry->hints.has_lost_mode || entry->hints.has_unclear_origin) {
         m->mode = entry->is_directory ? S_IFDIR | S_IRWXU : S_IFREG | S_IRUSR | S_IWUSR;
     }
     if (!stored || !(stored->volume.limits & VOLUME_NO_MODES) || ((stored->metadata.mode ^ m->mode) & S_IFMT)) {
         return;
     }
-    m->mode = metadata_mode_without_acl(&stored->metadata);
+    if (!entry->hints.has_unclear_origin) {
+        m->mode = metadata_mode_without_acl(&stored->metadata);
+        if (stored->volume.limits & VOLUME_NO_XATTRS) {
+            keep_stored_xattrs(&stored->metadata, m);
+        }
+    }
     if (!entry->is_directory) {
         m->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
     }
@@ -257,6 +278,9 @@ static int open_file(struct tree_file *file) {
         TRY(open_regular(file));
     } else if (!entry->is_directory) {
         TRY(open_link(file));
+    }
+    if (entry->hints.has_unclear_origin) {
+        cli_warning("%s is stored as private, because its possible earlier names differ in their permissions", path);
     }
     keep_stored_access(entry);
     return upload_describe(upload, &file->space, &file->attributes);

@@ -59,9 +59,11 @@ struct tree_entry {
         bool is_revised;   /* it has been updated in place, or brought back */
     } listed;
 
-    /* Set for the planner, once both trees are listed. Only is_unlisted concerns the destination. */
+    /* Set for the planner, once both trees are listed. Only the first two hints concern the destination. */
+    const struct tree_entry *origin; /* its stored copy from before a rename; see origins.h */
     struct {
         bool is_unlisted;     /* the rights of this client hide its name, so the source may have it */
+        bool may_be_origin;   /* its record is needed */
         bool has_other_files; /* the filter takes a file below it, which the listing may not show */
         bool is_equal;        /* the folder that is the destination has an equal copy */
         bool is_marked;       /* a pass has named it, or its spelling changes: an equal size and time prove nothing */
@@ -69,6 +71,7 @@ struct tree_entry {
         bool is_deferred;     /* it is being written, so this run keeps its copy */
         bool may_be_outdated; /* its swarm may have lost a later version, so a copy that differs stays */
         bool has_lost_mode;   /* neither side knows its mode, so only its owner gets access */
+        bool has_unclear_origin; /* likewise, because its possible origins differ */
     } hints;
 
     /* Set by the planner. */

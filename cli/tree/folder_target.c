@@ -9,6 +9,7 @@
 #include "cli/tree/directory_internal.h"
 #include "cli/tree/file_time.h"
 #include "cli/tree/folder_internal.h"
+#include "cli/tree/origins.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/sse.h"
 #include "crypto/check.h"
@@ -403,7 +404,10 @@ int folder_examine(struct transfer *t) {
         return folder_compare(t);
     }
     TRY(directory_compare(&t->source_side, &t->source, &t->destination));
-    return remote_index_load_records(t, &t->destination, &t->source);
+    origins_find(&t->source, &t->destination);
+    TRY(remote_index_load_records(t, &t->destination, &t->source));
+    origins_find(&t->source, &t->destination);
+    return CLI_DONE;
 }
 
 /* Extended attributes that cannot be read are an error in every run, not only when the file has changed. */

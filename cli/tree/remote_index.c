@@ -282,7 +282,7 @@ int remote_index_load_records(struct transfer *t, struct tree_entries *entries, 
         bool is_compared = options->plan.skip_unchanged && entries_find(local, entry->path, entry->is_directory);
         bool is_planned =
             options->plan.direction == PLAN_RESTORE && (entry->is_directory || entry->listed.is_hard_link);
-        if (!entry->listed.has_record || (!is_compared && !is_planned)) {
+        if (!entry->listed.has_record || (!is_compared && !is_planned && !entry->hints.may_be_origin)) {
             continue;
         }
         if (!pool_submit(&t->pool, entry)) {

@@ -179,6 +179,41 @@ expect 0 'an edit by a client that sends no owners, as on Windows' "$SHOAL" sync
 leaves 'arrives' owned 'f:edited single:1' get -r owners/ owned
 [ "$(stat -c %u owned/f)" = 1234 ] || fail 'the stored owner is lost'
 
+access_of() { # DIRECTORY
+    (cd "$1" && getfacl -n . a b edited empty && python3 -c 'import os; print(os.getxattr("edited", "user.note"))')
+}
+
+mkdir -p home/tax/empty
+echo 1 | tee home/tax/a home/tax/b home/tax/edited home/twin1 >home/twin2
+echo single >home/single
+touch -d @1700000000.5 home/tax/* home/twin?
+chmod 600 home/tax/a home/single home/twin2
+chmod 750 home/tax home/tax/empty
+chown -R 1234:1234 home
+setfacl -m u:65534:--- home/tax home/tax/edited
+python3 -c 'import os; os.setxattr("home/tax/edited", "user.note", b"x")'
+expect 0 'a file system for renames' "$SHOAL" bucket create home-fs layout=fs
+for bucket in home-flat home-fs; do
+    copy=exfat/$bucket
+    expect 0 'a private tree' "$SHOAL" sync home "$bucket/"
+    expect 0 'its copy' "$SHOAL" sync --back --no-owners --no-xattrs "$copy" "$bucket/"
+    echo more >>"$copy/tax/edited"
+    touch -d @1700000100 "$copy/tax"
+    mv "$copy/single" "$copy/moved"
+    expect 0 'an edit and a rename on exFAT' "$SHOAL" sync "$copy" "$bucket/"
+    echo more >>"$copy/tax/edited"
+    echo new >"$copy/tax/new"
+    mv "$copy/tax" "$copy/taxes"
+    mv "$copy/twin2" "$copy/unclear"
+    rm "$copy/twin1"
+    refused 0 'unclear is stored as private' 'a renamed directory' "$SHOAL" sync --delete --no-hold "$copy" "$bucket/"
+    is_idle "$copy" "$bucket/"
+    expect 0 'its restore' "$SHOAL" get -r "$bucket/" "$bucket"
+    [ "$(access_of "$bucket/taxes")" = "$(access_of home/tax)" ] || fail "its access: $(access_of "$bucket/taxes")"
+    modes=$(cd "$bucket" && stat -c %a:%u moved unclear taxes/new | xargs)
+    [ "$modes" = '600:1234 600:1234 777:0' ] || fail "the modes are $modes"
+done
+
 found 2 --arcs 4 --replicas 1
 for disk in exfat ntfs; do
     store "$disk/kept" 1
