@@ -34,9 +34,10 @@
 int archive_fail(const struct archive *a, const char *action, const char *name) {
     bool full = errno == ENOSPC || errno == EDQUOT;
     const bool can_prune = errno == ENOSPC && a->is_prepared && a->count > 1;
-    cli_error("cannot %s %s/%s: %s%s%s", action, a->path, name, strerror(errno),
+    cli_error("cannot %s %s/%s: %s%s%s%s", action, a->path, name, strerror(errno),
               full ? "; the disk is full, so free some space and run the command again" : "",
-              can_prune ? ", or remove old snapshots with a lower --keep" : "");
+              full && a->is_prepared ? ", or back up to a new directory on a larger disk" : "",
+              can_prune ? "; a lower --keep deletes the older snapshots for good, even if that frees too little" : "");
     return CLI_FAILED;
 }
 

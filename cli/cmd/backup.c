@@ -176,9 +176,12 @@ static bool may_prune_early(const struct backup_run *b) {
 /* A full disk cannot take the snapshot after which the old ones would go. */
 static int free_disk_space(struct backup_run *b, const struct digest *swarm) {
     const char *path = b->archive.path;
+    const size_t count = b->archive.count;
     (void)maintain_prune(&b->archive, b->snapshot.keep, b->snapshot.loss_stamp); /* The new snapshot may fit even so. */
     blocks_close(&b->archive);
     TRY(blocks_open(&b->archive, path, ARCHIVE_WRITE));
+    cli_note("the disk is full, so --keep has first deleted %zu of the %zu snapshots in %s", count - b->archive.count,
+             count, path);
     return archive_prepare(&b->archive, swarm);
 }
 

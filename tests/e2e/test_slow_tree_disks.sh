@@ -243,11 +243,18 @@ for run in 1 2 3; do
     expect 0 "backup $run" back_up_dump
 done
 expect 1 'the snapshots have filled the disk' back_up_dump --keep 7
-grep -q 'a lower --keep' stderr || fail "no remedy: $(cat stderr)"
+grep -q 'a lower --keep deletes' stderr || fail "no remedy: $(cat stderr)"
 [ -f small/backup/snapshots/00000001 ] || fail 'a failed backup has removed a snapshot'
 expect 0 'the advised --keep' shoal 2 backup --keep 2 small/backup
 expect 0 'leaves intact snapshots' "$SHOAL" backup --verify small/backup
 [ "$(grep -c intact stdout)" = 2 ] || fail "the snapshots are: $(cat stdout)"
+random_file dump 6000000
+expect 0 'a larger dump' shoal 2 put -q dump dumps/dump
+expect 1 'a file that can never fit' shoal 2 backup small/backup
+expect 1 'a lower --keep frees too little' shoal 2 backup --keep 1 small/backup
+grep -q 'deleted 1 of the 2 snapshots' stderr || fail "it prints: $(cat stderr)"
+grep -q 'a new directory on a larger disk' stderr || fail "no remedy: $(cat stderr)"
+expect 0 'the advised directory' shoal 2 backup ext4/backup
 
 mkdir times mounted
 second=$(($(date +%s) + 3600))
