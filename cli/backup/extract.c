@@ -40,7 +40,8 @@ static json_t *find_current(const struct partial_params *params, const struct tr
                             struct saved_file *out) {
     char stored[SHOAL_NAME_MAX + 1];
     const char *name = entry->saved_name ? entry->saved_name : entry->name;
-    char *key = catalog_key("file", saved_keys_stored_name(params->keys, name, stored), NULL);
+    char *key = catalog_key(entry->listed.is_only_parent ? "parent" : "file",
+                            saved_keys_stored_name(params->keys, name, stored), NULL);
     json_t *value = catalog_get_value(params->catalog, key);
     if (!value) { /* it is listed without the default bucket */
         free(key);
@@ -215,6 +216,7 @@ struct extraction {
     struct tree_side *side;
     struct tree_entries *entries;
     struct saved_file file;
+    bool adds_parents;
 };
 
 static void add_entry(void *ctx, const char *stored, const struct saved_version *version, bool is_current) {
@@ -257,9 +259,61 @@ static void add_entry(void *ctx, const char *stored, const struct saved_version 
     entry->stored_ms = version->modified_ms;
     entry->has_digest = !to_directory || !(version->extents || saved_sse_is_ciphertext(version));
     entry->listed.has_record = false;
+    entry->listed.is_only_parent = x->adds_parents;
     if (is_respelled) {
         entry->saved_name = strdup(name);
         CHECK(entry->saved_name);
+    }
+}
+
+bool partial_needs_parent(const struct partial_params *params, const struct catalog_item *parent,
+                          struct saved_version *out) {
+    const uint32_t open_to_all = S_IRGRP | S_IXGRP | S_IROTH | S_IXOTH;
+    const json_t *current = catalog_current_version(parent->value);
+    char plain[SHOAL_NAME_MAX + 1];
+    char *key = catalog_key("file", parent->name, NULL), *selected = catalog_get(params->catalog, key);
+    const bool is_selected = selected != NULL;
+    free(selected);
+    free(key);
+    if (is_selected || !current || !catalog_get_version(current, out) || out->is_lost) {
+        return false;
+    }
+    const char *name = saved_keys_plain_name(params->keys, parent->name, plain);
+    struct saved_file file = {.version = *out};
+    struct file_metadata m;
+    if (!interpret(params, name, &file)) {
+        return false;
+    }
+    describe(name, &file, &m);
+    const uint32_t mode = metadata_mode_without_acl(&m);
+    metadata_release(&m);
+    return S_ISDIR(mode) && (mode & open_to_all) != open_to_all;
+}
+
+static void add_parents(struct extraction *x, const struct partial_params *params) {
+    struct catalog_cursor *cursor = catalog_scan(params->catalog, CATALOG_KIND("parent"));
+    x->adds_parents = true;
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
+        struct catalog_item parent;
+        struct saved_version version;
+        catalog_item_init(&parent, entry);
+        if (partial_needs_parent(params, &parent, &version)) {
+            add_entry(x, parent.name, &version, true);
+        }
+        catalog_item_release(&parent);
+    }
+    catalog_cursor_free(cursor);
+}
+
+/* An existing parent stays as it is. A new one must fail neither this restore nor that of another file. */
+static void fit_parent(struct tree_entry *parent, const struct tree_entry *existing) {
+    if (existing && !existing->is_implied) {
+        metadata_release(&parent->metadata);
+        parent->metadata = (struct file_metadata){0};
+        parent->is_implied = true;
+    } else {
+        parent->metadata.mode |= S_IRWXU;
+        parent->metadata = volume_reduce(&parent->volume, &parent->metadata);
     }
 }
 
@@ -281,10 +335,13 @@ static void complete_digest(struct tree_side *side, struct tree_entry *entry) {
 
 /* The saved digest covers neither holes nor the plain text of an object with server-side encryption. The digest of such
  * a file costs a second reading, which is needed only if the directory has a file of its size. */
-static void complete_digests(void *ctx, struct transfer *t) {
+static void complete_entries(void *ctx, struct transfer *t) {
     (void)ctx;
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
+        if (entry->listed.is_only_parent) {
+            fit_parent(entry, entries_find(&t->destination, entry->path, true));
+        }
         if (entry->is_directory || entry->has_digest) {
             continue;
         }
@@ -300,6 +357,7 @@ static int list_files(struct tree_side *side, const struct tree_scope *scope, st
     struct extraction extraction = {.side = side, .entries = out};
     CHECK(scope_is_whole(scope));
     catalog_each_version(params->catalog, add_entry, &extraction);
+    add_parents(&extraction, params);
     entries_finish(out);
     if (side->transfer->options->plan.direction == PLAN_RESTORE) {
         remote_index_make_restorable(out);
@@ -316,7 +374,7 @@ static int extract(const struct partial_params *params, struct tree target) {
     options.plan.keep_existing = !params->overwrite;
     options.policy.owners &= !params->no_owners;
     options.policy.xattrs &= !params->no_xattrs;
-    options.hooks.listed = complete_digests;
+    options.hooks.listed = complete_entries;
     options.dry_run = params->dry_run;
     options.json = params->json;
 

@@ -281,6 +281,19 @@ static int restore_file(const struct name_restore *r, const json_t *file) {
     return rc;
 }
 
+/* A parent is not counted. It stays as it is if it exists, or lies outside of this client's rights. */
+static int restore_parent(const struct name_restore *r, const struct catalog_item *parent) {
+    struct saved_version saved;
+    if (!partial_needs_parent(r->restorer->params, parent, &saved) || has_current_version(r)) {
+        return CLI_DONE;
+    }
+    const int rc = load_content(
+        &r->restorer->sender, r->shoal, r->name, &saved,
+        SHOAL_OPTIONS(shoal_change_options, .if_absent = true, .attributes = saved.attributes, .system = saved.system),
+        &(struct shoal_version){0});
+    return rc == CLI_PRECONDITION ? CLI_DONE : rc;
+}
+
 static int restore_entry(void *ctx, struct shoal *shoal, const struct catalog_item *item) {
     struct restorer *restorer = ctx;
     char plain[SHOAL_NAME_MAX + 1];
@@ -294,6 +307,8 @@ static int restore_entry(void *ctx, struct shoal *shoal, const struct catalog_it
     int rc;
     if (strcmp(item->kind, "file") == 0) {
         rc = restore_file(&r, item->value);
+    } else if (strcmp(item->kind, "parent") == 0) {
+        rc = restore_parent(&r, item);
     } else {
         rc = load_selected_bucket(restorer->params, shoal, item);
     }
@@ -304,8 +319,10 @@ static int restore_entry(void *ctx, struct shoal *shoal, const struct catalog_it
 }
 
 static int restore_all(struct restorer *r, const char *prefix, uint64_t *ret_failed) {
+    /* In a file system, a directory that came too early would create its parent with the default mode. */
+    const bool is_ordered = strcmp(prefix, CATALOG_KIND("parent")) == 0;
     struct catalog_work work = {
-        .args = r->params->args, .workers_max = PARTIAL_WORKERS, .work = restore_entry, .ctx = r};
+        .args = r->params->args, .workers_max = is_ordered ? 1 : PARTIAL_WORKERS, .work = restore_entry, .ctx = r};
     const int rc = catalog_each_item(r->params->catalog, prefix, &work);
     *ret_failed = work.failed;
     return r->failure ? r->failure : rc;
@@ -333,6 +350,9 @@ int partial_restore(const struct partial_params *params) {
 
     TRY(load_check_keys(params->args, params->catalog, false));
     TRY(restore_all(&r, CATALOG_KIND("bucket"), &failed));
+    if (!params->dry_run && !params->only_repairs) {
+        TRY(restore_all(&r, CATALOG_KIND("parent"), &failed));
+    }
     int rc = restore_all(&r, CATALOG_KIND("file"), &failed);
     if (rc != CLI_UNAVAILABLE) {
         const int loaded = load_trees(&trees);

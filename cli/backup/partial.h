@@ -21,6 +21,10 @@ struct partial_params {
 
 /* partial.c: into a running swarm. It also repairs the saved versions that the swarm has but cannot read. */
 int partial_restore(const struct partial_params *params);
+/* Takes an item of the kind "parent". Returns true, and its version, if it is not selected itself and may deny some
+ * users access to the selected files. A restore must not replace such a directory with a default one. */
+bool partial_needs_parent(const struct partial_params *params, const struct catalog_item *parent,
+                          struct saved_version *out);
 /* partial.c: only repairs them, outside file systems, and prints no summary. */
 int partial_repair(const struct partial_params *params, uint64_t *ret_repaired, uint64_t *ret_failed);
 /* extract.c: into DIRECTORY/BUCKET/KEY, without a swarm. */

@@ -49,9 +49,10 @@ static void add_parents(struct catalog *catalog, const char *name, struct catalo
     free(path);
 }
 
-/* Takes `text`, the value of the file. Returns false if that is NULL, or lacks the selected version. */
+/* Takes `text`, the value of the file. Returns false if that is NULL, or lacks the selected version.
+ * The files of one prefix have the same unselected parents, so a flat bucket needs only those of the first. */
 static bool add_file(const struct file_selection *s, struct catalog *catalog, const char *name, char *text,
-                     struct catalog *out) {
+                     bool is_first, struct catalog *out) {
     char full[FULL_NAME_SIZE];
     if (text && memcmp(&s->version, &(const struct shoal_version){0}, sizeof(s->version)) != 0) {
         json_t *file = json_loads(text, 0, NULL);
@@ -72,7 +73,7 @@ static bool add_file(const struct file_selection *s, struct catalog *catalog, co
     full[strcspn(selection_full_name(name, full), "/")] = '\0';
     char *bucket = catalog_key("bucket", full, NULL);
     json_t *settings = catalog_get_value(catalog, bucket);
-    if (catalog_bucket_is_fs(settings)) {
+    if (is_first || catalog_bucket_is_fs(settings)) {
         add_parents(catalog, name, out);
     }
     json_decref(settings);
@@ -85,7 +86,7 @@ static bool add_named_file(const struct file_selection *s, struct catalog *catal
     char *key = catalog_key("file", name, NULL);
     char *text = catalog_get(catalog, key);
     free(key);
-    return add_file(s, catalog, name, text, out);
+    return add_file(s, catalog, name, text, true, out);
 }
 
 static bool has_plain_prefix(const struct file_selection *s, const char *name, const char *prefix, size_t size) {
@@ -111,7 +112,7 @@ static bool add_prefix(const struct file_selection *s, struct catalog *catalog, 
             has_plain_prefix(s, name, prefix, size)) {
             char *text = strdup(entry->value);
             CHECK(text);
-            if (add_file(s, catalog, name, text, out)) {
+            if (add_file(s, catalog, name, text, !any, out)) {
                 any = true;
             }
         }

@@ -14,7 +14,7 @@ struct file_selection {
 };
 
 /* Copies the selected files and their buckets into the empty catalogue `out`. Sets matched[i] if names[i] selects a
- * file, and leaves it unchanged otherwise. In a bucket with the layout fs, the directories above a file are copied too,
+ * file, and leaves it unchanged otherwise. The directories above the files are copied too,
  * as entries of the kind "parent". */
 void selection_apply(const struct file_selection *s, struct catalog *catalog, bool *matched, struct catalog *out);
 /* Copies the S3 rules of the selected buckets too. */

@@ -52,11 +52,12 @@ struct tree_entry {
     struct volume volume; /* of its local copy */
     enum entry_naming naming;
     struct {
-        bool has_sse;      /* its `digest` then stands for its ETag; see sse.h */
-        bool is_composed;  /* its `digest` is not that of its content; see remote_index_find_composed */
-        bool has_record;   /* the listing leaves out part of the metadata, see METADATA_RECORD */
-        bool is_hard_link; /* its record will have METADATA_LINKED */
-        bool is_revised;   /* it has been updated in place, or brought back */
+        bool has_sse;        /* its `digest` then stands for its ETag; see sse.h */
+        bool is_composed;    /* its `digest` is not that of its content; see remote_index_find_composed */
+        bool has_record;     /* the listing leaves out part of the metadata, see METADATA_RECORD */
+        bool is_hard_link;   /* its record will have METADATA_LINKED */
+        bool is_revised;     /* it has been updated in place, or brought back */
+        bool is_only_parent; /* a directory of a backup above the selected files */
     } listed;
 
     /* Set for the planner, once both trees are listed. Only the first two hints concern the destination. */

@@ -331,3 +331,29 @@ check_fences 3 "$(cat "$fixture/token.txt")"
 header='{"format":6}'
 echo "$(printf %s "$header" | b2sum -l 256 | cut -d ' ' -f 1) $header" >"$b/shoal-backup"
 refused 1 'format 6' "a later format" shoal 1 backup "$b"
+
+# --- the folders above a single file ----------------------------------------------------------------------------------
+
+found 20 --arcs 1 --replicas 1
+mkdir -p "$work/home/private/open"
+echo text >"$work/home/private/open/file"
+chmod 700 "$work/home/private"
+must shoal 20 bucket create tree layout=fs
+must shoal 20 bucket create sealed --encrypt
+for bucket in flat tree sealed; do
+    file=$bucket/home/private/open/file
+    must shoal 20 sync "$work/home" "$bucket/home/"
+    must shoal 20 backup "$work/parents"
+    must shoal 20 rm -r "$bucket/home/"
+    expect 0 "one file of $bucket" shoal 20 restore --json "$work/parents" "$file"
+    [ "$bucket" = tree ] || [ "$(result .restored)" = 1 ] || fail "its result: $(cat "$work/stdout")"
+    must shoal 20 restore --to-folder "$bucket/old" "$work/parents" "$file"
+    must shoal 20 restore --to "$work/one" "$work/parents" "$file"
+    must shoal 20 get -r "$bucket/" "$work/all-$bucket"
+    for top in "one/$bucket" "all-$bucket" "all-$bucket/old/$bucket"; do
+        [ "$(stat -c %a "$work/$top/home/private")" = 700 ] || fail "the folder in $top is not private"
+    done
+    chmod 750 "$work/one/$bucket/home/private"
+    must shoal 20 restore --to "$work/one" "$work/parents" "$file"
+    [ "$(stat -c %a "$work/one/$bucket/home/private")" = 750 ] || fail "an existing folder was changed"
+done
