@@ -139,13 +139,13 @@ const char *saved_keys_show_name(struct saved_keys *k, struct catalog *catalog, 
 bool version_unseal(const struct bucket_key *key, const char *name, struct saved_version *version,
                     struct seal *ret_seal) {
     size_t user_size;
-    if (!seal_open(key, version->summary, version->system.summary_size, strchr(name, '/') + 1, ret_seal)) {
+    if (!seal_open(key, version->system.summary, version->system.summary_size, strchr(name, '/') + 1, ret_seal)) {
         return false;
     }
     if (!seal_has_stored_size(ret_seal, version->size) || version->inode || version->extents) {
         return false;
     }
-    if (!seal_open_metadata(key, ret_seal, version->details, version->system.details_size, sizeof(version->user),
+    if (!seal_open_metadata(key, ret_seal, version->system.details, version->system.details_size, sizeof(version->user),
                             version->user, &user_size)) {
         return false;
     }

@@ -4,6 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/reclaim_lib.sh
 . "$e2e/reclaim_lib.sh"
+export XDG_CONFIG_HOME="$work/config"
 
 start_gateway() { # N
     : >"$work/s3.out"
@@ -19,6 +20,12 @@ s3_put() { # PATH BODY [HEADER]
         fail "cannot put $1"
 }
 
+store_trees() { # N [OPTION]
+    must shoal "$1" sync ${2:+"$2"} "$work/in" tree/
+    must shoal "$1" sync "$work/in" flat/
+    must shoal "$1" sync "$work/in/folder" sealed/folder/
+}
+
 restrict() { # N
     start_gateway "$1"
     s3_put 'docs/public?acl=' '' x-amz-acl:private
@@ -27,7 +34,8 @@ restrict() { # N
     s3_put 'docs/locked?tagging=' '<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>'
     stop_node s3
     chmod 700 "$work/in/folder"
-    must shoal "$1" sync "$work/in" tree/
+    chmod 600 "$work/in/file"
+    store_trees "$1"
 }
 
 revoke_link() { # N
@@ -50,7 +58,10 @@ must shoal 1 share docs/public
 must shoal 1 bucket create tree layout=fs
 mkdir -p "$work/in/folder"
 chmod 755 "$work/in/folder"
-must shoal 1 sync "$work/in" tree/
+echo text >"$work/in/file"
+chmod 644 "$work/in/file"
+must shoal 1 bucket create sealed --encrypt
+store_trees 1 --exclude=file # An old version in a file system would be another reason to keep the disk.
 
 # Without node 2, a write needs node 3, which then has all earlier ones.
 stop_node 2
@@ -62,10 +73,13 @@ revoke_link 1
 kill_nodes 1 2
 start 3
 give_up 3 1 2
+install -m 644 "$work/in/file" "$work/copy"
+must shoal 3 put "$work/copy" tree/file
 
 expect 7 'a disk with lost restrictions' shoal 3 reclaim --yes "$work/1"
-reports '^changed file docs/public$' ', a private ACL$' '^changed file tree/folder/$' 'mode 700' 'in the source: 3;' \
+reports '^changed file docs/public$' ', a private ACL$' '^changed file tree/folder/$' 'mode 700' 'in the source: 7;' \
     ', a legal hold, compliance retention until 2099-01-01T00:00:00Z, other tags$'
+reports '^changed file flat/file$' 'content, mode 600$' '^changed file tree/file$' '^changed file sealed/folder/$'
 restrict 3
 expect 0 'they are repeated' shoal 3 reclaim "$work/1"
 revoke_link 3

@@ -46,7 +46,7 @@ static bool print_reasons_to_keep(const struct reclaim_run *r) {
     keeps |= keep_for(r->counts[ITEM_ASIDE], "old versions and snapshots of files in file systems",
                       "keep them with --save-to");
     keeps |= keep_for(r->counts[ITEM_CHANGED], "files with another ACL, lock, mode or tags in the source",
-                      "repeat those changes through S3 or a mount, or give them up with 'shoal lost --accept'");
+                      "repeat those changes through S3, sync or a mount, or give them up with 'shoal lost --accept'");
     keeps |= keep_for(r->counts[ITEM_UNREADABLE], "items that cannot be read",
                       "repeat this with all old disks at once, while all nodes run");
     keeps |= keep_for(

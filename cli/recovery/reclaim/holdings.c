@@ -91,6 +91,7 @@ static void add_inode(void *ctx, const char *name, const struct shoal_fs_stat *s
     }
     add_fact(t->holdings, HOLDS_INODE_STATE, t->access.bucket, &state, sizeof(state),
              1 + (uint64_t)stat->changed_ns / NS_PER_MS);
+    add_fact(t->holdings, HOLDS_MODE, name, "", 0, stat->mode);
     add_with_original(t->holdings, HOLDS_PATH, name, &stat->size, sizeof(stat->size), stat->inode);
 }
 

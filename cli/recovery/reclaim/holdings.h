@@ -8,18 +8,19 @@
 
 /* Each kind of fact has a name and a detail, and gives a number that is not 0. */
 enum holding {
-    HOLDS_BUCKET,      /* bucket -> enum bucket_holding */
-    HOLDS_VERSION,     /* name, version id */
-    HOLDS_CURRENT,     /* name, digest */
-    HOLDS_CONTENT,     /* name, digest; of any version */
-    HOLDS_INODE,       /* bucket, inode -> 1 + its count of content changes */
-    HOLDS_INODE_STATE, /* bucket, struct inode_state -> 1 + its time of change, in ms */
-    HOLDS_PATH,        /* path, size -> inodes */
-    HOLDS_DIRECTORY,   /* path -> its group (32 bits), and its mode (32) */
-    HOLDS_OWNER,       /* path of a directory, user id */
-    HOLDS_KEY,         /* space, holdings_key_digest() */
-    HOLDS_SPACE,       /* space -> its incarnation */
-    HOLDS_INODE_ACCESS /* bucket, struct inode_access */
+    HOLDS_BUCKET,       /* bucket -> enum bucket_holding */
+    HOLDS_VERSION,      /* name, version id */
+    HOLDS_CURRENT,      /* name, digest */
+    HOLDS_CONTENT,      /* name, digest; of any version */
+    HOLDS_INODE,        /* bucket, inode -> 1 + its count of content changes */
+    HOLDS_INODE_STATE,  /* bucket, struct inode_state -> 1 + its time of change, in ms */
+    HOLDS_PATH,         /* path, size -> inodes */
+    HOLDS_DIRECTORY,    /* path -> its group (32 bits), and its mode (32) */
+    HOLDS_OWNER,        /* path of a directory, user id */
+    HOLDS_KEY,          /* space, holdings_key_digest() */
+    HOLDS_SPACE,        /* space -> its incarnation */
+    HOLDS_INODE_ACCESS, /* bucket, struct inode_access */
+    HOLDS_MODE          /* path of a file -> its mode */
 };
 enum bucket_holding { BUCKET_IS_MISSING = 1, BUCKET_IS_PRESENT };
 

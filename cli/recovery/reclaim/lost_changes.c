@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "cli/term/format.h"
+#include "cli/tree/metadata.h"
 #include "node/base/s3_record.h"
 
 #define EMPTY_TAGS_SIZE 1 /* the head of a CBOR array */
@@ -63,6 +64,61 @@ void lost_changes_of_version(struct shoal *shoal, const char *name, const struct
     if (changes[0] != '\0') {
         hex_encode(saved->id.bytes, sizeof(saved->id), id);
         phrase_add(out, "version %s%s", id, changes);
+    }
+}
+
+static struct file_metadata metadata_of(const struct saved_keys *keys, const char *name, struct saved_version version) {
+    char plain[SHOAL_NAME_MAX + 1];
+    struct file_metadata m = {0};
+    const struct bucket_key *key = saved_keys_find(keys, name);
+    if (!key || version_unseal(key, saved_keys_plain_name(keys, name, plain), &version, &(struct seal){0})) {
+        metadata_decode(&version.attributes, &m);
+    }
+    return m;
+}
+
+static struct s3_record_bytes acl_of(const struct file_metadata *m) {
+    struct file_xattr acl;
+    if (!file_xattrs_find(m->xattrs, m->xattrs_size, XATTR_ACCESS_ACL, &acl)) {
+        return (struct s3_record_bytes){0};
+    }
+    return (struct s3_record_bytes){acl.value, acl.size};
+}
+
+static void compare_access(const struct file_metadata *saved, const struct file_metadata *present,
+                           char out[PHRASE_SIZE]) {
+    if (saved->mode != 0 && saved->mode != present->mode) {
+        phrase_add(out, ", mode %" PRIo32, saved->mode & ~(uint32_t)S_IFMT);
+    }
+    if ((saved->flags & METADATA_OWNER) && (saved->uid != present->uid || saved->gid != present->gid)) {
+        phrase_add(out, ", owner %" PRIu32 ":%" PRIu32, saved->uid, saved->gid);
+    }
+    if (saved->mode != 0 && !(saved->flags & METADATA_NO_XATTRS) && differ(acl_of(saved), acl_of(present))) {
+        phrase_add(out, ", another POSIX ACL");
+    }
+}
+
+void lost_changes_of_copy(struct shoal *shoal, const struct saved_keys *keys, const char *name,
+                          const struct saved_version *saved, char out[PHRASE_SIZE]) {
+    char changes[PHRASE_SIZE] = "";
+    const struct shoal_file *file;
+    struct shoal_op *op = shoal_head(shoal, name, NULL);
+    const int status = shoal_file_info(op, &file);
+    if (status == 0 && saved_version_matches(saved, file)) {
+        const struct saved_version copy = {.size = file->size, .attributes = file->attributes, .system = file->system};
+        struct file_metadata wanted = metadata_of(keys, name, *saved), present = metadata_of(keys, name, copy);
+        compare_access(&wanted, &present, changes);
+        metadata_release(&wanted);
+        metadata_release(&present);
+        if (details_of(&file->system).acl.size > 0) { /* A copy from a mirror has none, and is private. */
+            compare_details(details_of(&saved->system), details_of(&file->system), changes);
+        }
+    } else if (status != 0 && status != SHOAL_ERR_NOT_FOUND) {
+        phrase_add(changes, ", changes that cannot be compared (%s)", shoal_status_text(status));
+    }
+    shoal_op_free(op);
+    if (changes[0] != '\0') {
+        phrase_add(out, "the same content%s", changes);
     }
 }
 

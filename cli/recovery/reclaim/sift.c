@@ -411,9 +411,32 @@ static void sift_inode_changes(struct sift *s, const struct catalog_item *file) 
     char changes[PHRASE_SIZE] = "";
     read_inode(file->name, file->value, &i);
     const bool is_aside = json_object_get(i.version, "aside") != NULL;
-    if (!is_aside && is_shared_inode(s, &i) && sift_fate_at(s, tree_position(i.bucket)) != FATE_REMOVED) {
+    if (is_aside || sift_fate_at(s, tree_position(i.bucket)) == FATE_REMOVED) {
+        return;
+    }
+    /* A sync stores the content again after a chmod. A narrower copy may be the work of close_to_others. */
+    const bool is_widened = (holdings_get(s->holdings, HOLDS_MODE, i.path, "", 0) & ~(uint64_t)i.stat.mode) != 0;
+    if (is_shared_inode(s, &i) || (is_widened && is_copied_inode(s, &i))) {
         lost_changes_of_inode(s->holdings, i.bucket, &i.stat, changes);
         report_changes(s, file->name, changes);
+    }
+}
+
+/* A sync stores a chmod as a new version, which class_of_version takes for a copy of the previous one. */
+static void sift_copy_changes(struct sift *s, const char *name, const json_t *current) {
+    struct saved_version saved;
+    char changes[PHRASE_SIZE] = "";
+    CHECK(catalog_get_version(current, &saved));
+    if (holdings_get(s->holdings, HOLDS_VERSION, name, &saved.id, sizeof(saved.id)) ||
+        !holdings_get(s->holdings, HOLDS_CURRENT, name, &saved.swarm_digest, DIGEST_SIZE)) {
+        return;
+    }
+    struct fate_item item = {
+        .position = file_position(name), .stored_ms = saved.modified_ms, .is_named = swarm_past_names(s->past, name)};
+    item.shared_ms = *shared_time(s, item.position);
+    if (!saved.is_lost && fate_of(&s->evidence, &item) != FATE_REMOVED) {
+        lost_changes_of_copy(s->holdings->shoal, &s->keys, name, &saved, changes);
+        report_changes(s, name, changes);
     }
 }
 
@@ -423,6 +446,9 @@ static void sift_changes(struct sift *s, const struct catalog_item *file) {
     if (catalog_file_is_fs(file->value)) {
         sift_inode_changes(s, file);
         return;
+    }
+    if (catalog_current_version(file->value)) {
+        sift_copy_changes(s, file->name, catalog_current_version(file->value));
     }
     for (size_t i = 0; i < json_array_size(versions); i++) {
         const json_t *version = json_array_get(versions, i);
