@@ -244,12 +244,17 @@ launch 1
 wait_for 120 "the consent to a rescue" abandons_others
 wait_for 120 "the end of the rescue" lists_lost_file
 must key review --yes
-start_mirror halted
-wait_for 60 "the halt" has_state_file '*.halt-*'
-stop_node mirror
 nodes=1
 stop_unpacked
 pack "$out/abandoned.tar.xz" 1
+
+# A mirror halts if it has missed the record of the loss.
+start 1
+must lost --accept
+start_mirror halted
+wait_for 60 "the halt" has_state_file '*.halt-*'
+stop_node mirror
+stop_unpacked
 
 start_founded
 # shellcheck disable=SC2086 # a list

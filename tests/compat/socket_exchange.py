@@ -69,6 +69,9 @@ COMMANDS = [
     ("shape", "web token", ""),
     ("shape", "bandwidth --priority clients", ""),
     ("shape", "abandon", ""),
+    ("shape", "yield", ""),
+    ("shape", "lost --record", ""),
+    ("shape", "lost --accept", ""),
     ("shape", "txn", '{"space": "new", "then": [{"put": "a", "value": "b"}, {"file": "new/txn", "text": "c"}]}'),
 ]
 

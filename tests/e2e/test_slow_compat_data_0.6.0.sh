@@ -4,6 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/../compat/lib.sh"
 . "$(dirname "$0")/../compat/clients_lib.sh"
+fixtures=$compat/${FIXTURE_SET:-0.6.0}
 
 is() { # WHAT EXPECTED ACTUAL
     [ "$2" = "$3" ] || fail "$1: '$3' instead of '$2'"
@@ -11,9 +12,9 @@ is() { # WHAT EXPECTED ACTUAL
 
 # The state files belong to `stopped`, of which the other fixtures with its swarm id are later states.
 start_fixture() { # NAME
-    unpack "$compat/0.6.0/$1.tar.xz"
+    unpack "$fixtures/$1.tar.xz"
     rm -rf "$XDG_STATE_HOME"
-    tar -xJf "$compat/0.6.0/clients.tar.xz" -C "$work" --no-same-owner || fail "cannot unpack the clients' files"
+    tar -xJf "$fixtures/clients.tar.xz" -C "$work" --no-same-owner || fail "cannot unpack the clients' files"
     start_unpacked
 }
 
@@ -99,10 +100,14 @@ start_fixture abandoned
 check_rescue
 ! has_reason 1 rescue || fail "the finished rescue begins again"
 ! has_reason 1 review || fail "the review of the keys is forgotten"
-mirror_halts followed
-ok "a rescue in place is finished and reviewed, and a stored cursor reveals it"
+if [ "$fixtures" = "$compat/0.6.0" ]; then
+    mirror_halts followed
+else
+    expect 7 "the loss is still pending" shoal 1 lost --record
+fi
+ok "a rescue in place is finished and reviewed, and a stored cursor or the record of loss reveals it"
 mkdir "$work/old"
-tar -xJf "$compat/0.6.0/stopped.tar.xz" -C "$work/old" --no-same-owner 2 || fail "cannot unpack a lost node"
+tar -xJf "$fixtures/stopped.tar.xz" -C "$work/old" --no-same-owner 2 || fail "cannot unpack a lost node"
 expect 0 "the disk of a lost node has the second shard" shoal 1 reclaim "$work/old/2"
 is "the coded file" "$(text coded 140000 | cksum)" "$(shoal 1 cat coded/file | cksum)"
 stop_unpacked
