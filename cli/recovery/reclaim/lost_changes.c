@@ -122,11 +122,7 @@ void lost_changes_of_copy(struct shoal *shoal, const struct saved_keys *keys, co
     }
 }
 
-void lost_changes_of_inode(const struct holdings *h, const char *bucket, const struct shoal_fs_stat *saved,
-                           char out[PHRASE_SIZE]) {
-    const struct inode_access access = {saved->inode, saved->mode, saved->uid, saved->gid};
-    if (!holdings_get(h, HOLDS_INODE_ACCESS, bucket, &access, sizeof(access))) {
-        phrase_add(out, "mode %" PRIo32 ", owner %" PRIu32 ":%" PRIu32, saved->mode & ~(uint32_t)S_IFMT, saved->uid,
-                   saved->gid);
-    }
+void lost_changes_of_inode(const struct shoal_fs_stat *saved, char out[PHRASE_SIZE]) {
+    phrase_add(out, "mode %" PRIo32 ", owner %" PRIu32 ":%" PRIu32, saved->mode & ~(uint32_t)S_IFMT, saved->uid,
+               saved->gid);
 }

@@ -3,9 +3,9 @@
 #ifndef SHOAL_RECLAIM_LOST_CHANGES_H
 #define SHOAL_RECLAIM_LOST_CHANGES_H
 
+#include "cli/backup/entries.h"
 #include "cli/backup/keys.h"
 #include "cli/lib/shoal_fs.h"
-#include "cli/recovery/reclaim/holdings.h"
 #include "node/base/phrase.h"
 
 void lost_changes_of_version(struct shoal *shoal, const char *name, const struct saved_version *saved,
@@ -13,7 +13,7 @@ void lost_changes_of_version(struct shoal *shoal, const char *name, const struct
 /* For a version that the swarm lacks: compares it with the current one, if that has its content. */
 void lost_changes_of_copy(struct shoal *shoal, const struct saved_keys *keys, const char *name,
                           const struct saved_version *saved, char out[PHRASE_SIZE]);
-void lost_changes_of_inode(const struct holdings *h, const char *bucket, const struct shoal_fs_stat *saved,
-                           char out[PHRASE_SIZE]);
+/* The caller has compared this one. */
+void lost_changes_of_inode(const struct shoal_fs_stat *saved, char out[PHRASE_SIZE]);
 
 #endif

@@ -406,6 +406,21 @@ static void report_changes(struct sift *s, const char *name, const char *changes
     }
 }
 
+/* A rebuilt tree has other inode numbers, so directories and copies are compared by path. A narrower one may be the
+ * work of close_to_others. */
+static bool has_lost_access(struct sift *s, struct sifted_inode *i) {
+    const struct inode_access access = {i->stat.inode, i->stat.mode, i->stat.uid, i->stat.gid};
+    const enum holding kind = S_ISDIR(i->stat.mode) ? HOLDS_DIRECTORY : HOLDS_MODE;
+    const bool has_wider_mode = ((uint32_t)holdings_get(s->holdings, kind, i->path, "", 0) & ~i->stat.mode) != 0;
+    if (S_ISDIR(i->stat.mode)) {
+        return has_wider_mode || is_wider(s, i);
+    }
+    if (is_shared_inode(s, i)) {
+        return !holdings_get(s->holdings, HOLDS_INODE_ACCESS, i->bucket, &access, sizeof(access));
+    }
+    return has_wider_mode && is_copied_inode(s, i);
+}
+
 static void sift_inode_changes(struct sift *s, const struct catalog_item *file) {
     struct sifted_inode i;
     char changes[PHRASE_SIZE] = "";
@@ -414,10 +429,8 @@ static void sift_inode_changes(struct sift *s, const struct catalog_item *file) 
     if (is_aside || sift_fate_at(s, tree_position(i.bucket)) == FATE_REMOVED) {
         return;
     }
-    /* A sync stores the content again after a chmod. A narrower copy may be the work of close_to_others. */
-    const bool is_widened = (holdings_get(s->holdings, HOLDS_MODE, i.path, "", 0) & ~(uint64_t)i.stat.mode) != 0;
-    if (is_shared_inode(s, &i) || (is_widened && is_copied_inode(s, &i))) {
-        lost_changes_of_inode(s->holdings, i.bucket, &i.stat, changes);
+    if (has_lost_access(s, &i)) {
+        lost_changes_of_inode(&i.stat, changes);
         report_changes(s, file->name, changes);
     }
 }
