@@ -14,6 +14,7 @@
 #define SWEEP_MS 4000        /* until the chunks of an arc that has left are deleted */
 #define SWEEP_BYTES_PER_MS ((uint64_t)1 << 20) /* A large store takes longer. */
 #define WRITERS_WAIT_MS 20000                  /* on a full disk that is about to give up arcs */
+#define NEWCOMER_MS 2000 /* until a node that has joined knows the routes and the space of the others */
 #define JUDGE_EVERY_MS 10000
 
 #define TARGET_FILL(x) ((x) - (x) / 5)
@@ -292,6 +293,11 @@ static bool lacks_only_metadata_space(const struct roster *r) {
     return space.metadata_size_bytes > 0 && space.metadata_free_bytes == 0 && space.usable_bytes == 0;
 }
 
+/* The disk may be full before the first look has decided whether to give up arcs. */
+void fit_start(struct roster *r) {
+    chunks_set_yielding(r->params.chunks, groups_has_feature(r->params.groups, FEATURE_REAL_SPACE));
+}
+
 void fit_run(struct roster *r) {
     struct fit_state *state = &r->fit;
     const enum disk_state disk = groups_disk_state(r->params.groups);
@@ -300,12 +306,14 @@ void fit_run(struct roster *r) {
                             .now_ms = clock_now_ms(r->params.clock),
                             .is_full = disk == DISK_FULL};
     if (!table_has_us(r) || !groups_has_feature(r->params.groups, FEATURE_REAL_SPACE)) {
+        chunks_set_yielding(r->params.chunks, false);
         return;
     }
     if (!state->has_begun) {
         *state = (struct fit_state){.has_begun = true, .capacity = r->own.capacity};
         state->placed = r->joining.active != 0 ? 0 : placement_load(r->placement, r->swarm.self);
         state->matched_ms = state->tight_ms = state->left_ms = state->free_ms = look.now_ms;
+        state->yields_until_ms = r->joining.active != 0 ? look.now_ms + NEWCOMER_MS : 0;
     }
 
     state->is_pending = state->is_pending && !member_fit_equal(fit_wanted(r), look.row->fit);

@@ -354,6 +354,7 @@ uint64_t forecast_replica_bytes(const struct roster *r);                  /* the
 
 /* fit.c */
 struct member_fit fit_wanted(const struct roster *r);
+void fit_start(struct roster *r);
 void fit_run(struct roster *r); /* periodically */
 
 /* layout.c. Both use the USABLE facts. */

@@ -488,6 +488,7 @@ int upkeep_new(struct roster *r, struct upkeep **ret_upkeep) {
 void upkeep_start(struct upkeep *u) {
     struct roster *r = u->roster;
     upkeep_table(u);
+    fit_start(r);
     u->tick_ms = u->led_ms = clock_now_ms(r->params.clock);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }

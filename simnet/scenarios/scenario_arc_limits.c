@@ -16,6 +16,7 @@
 #define FILES 75 /* more than a small disk holds */
 #define PAUSE_MS 300
 #define SETTLE_MS 30000
+#define RARE_LOOKS_MS 6000
 
 static uint32_t count_votes(struct sim_fixture *d, uint32_t host) {
     uint32_t count = 0;
@@ -43,13 +44,13 @@ static struct sim_fixture *found(struct script *s, uint32_t nodes) {
 }
 
 /* Returns the error of the first put that fails. */
-static int fill(struct sim_fixture *d, int files) {
+static int fill(struct sim_fixture *d, int files, uint64_t pause_ms) {
     int rc = 0;
     for (int i = 0; i < files && rc == 0; i++) {
         char name[USER_NAME_SIZE];
         (void)snprintf(name, sizeof(name), "file%d", i);
         rc = fixture_put(d, 1, name, FILE_BYTES);
-        fixture_run_for(d, PAUSE_MS);
+        fixture_run_for(d, pause_ms);
     }
     fixture_run_for(d, SETTLE_MS);
     return rc;
@@ -72,7 +73,7 @@ void scenario_limit_zones(struct script *s) {
         join_with(d, host, host == 3 ? SMALL_BYTES : SMALL_BYTES / 8 * 7);
     }
     script_require(s, count_votes(d, 1) + count_votes(d, 3) == 2 * ARCS, "every arc is in three zones");
-    script_expect(s, fill(d, FILES) == ERR_NO_SPACE, "the disks do not fill up");
+    script_expect(s, fill(d, FILES, PAUSE_MS) == ERR_NO_SPACE, "the disks do not fill up");
     script_expect(s, count_votes(d, 1) + count_votes(d, 3) == 2 * ARCS, "an arc has lost a zone");
     enlarge_and_end(d);
 }
@@ -80,7 +81,7 @@ void scenario_limit_zones(struct script *s) {
 void scenario_limit_founder(struct script *s) {
     struct sim_fixture *d = found(s, 2);
     join_with(d, 2, 8 * SMALL_BYTES);
-    script_expect(s, fill(d, FILES) == ERR_NO_SPACE, "the founder does not fill up");
+    script_expect(s, fill(d, FILES, PAUSE_MS) == ERR_NO_SPACE, "the founder does not fill up");
     script_expect(s, count_votes(d, 1) == ARCS, "an arc has lost its second copy");
     enlarge_and_end(d);
 }
@@ -88,8 +89,21 @@ void scenario_limit_founder(struct script *s) {
 void scenario_limit_second(struct script *s) {
     struct sim_fixture *d = found(s, 2);
     join_with(d, 2, SMALL_BYTES / 2);
-    script_expect(s, fill(d, FILES * 2 / 3) == 0, "a put fails that the founder has the space for");
+    script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == 0, "a put fails that the founder has the space for");
     script_expect(s, count_votes(d, 2) >= ARCS / 4, "the second node gives up arcs that fit");
+    enlarge_and_end(d);
+}
+
+/* The rare looks stand for a disk that is fast enough to fill up before the first one. */
+void scenario_limit_early(struct script *s) {
+    struct sim_fixture *d = found(s, 2);
+    d->stage.swarm.look_every_ms = RARE_LOOKS_MS;
+    sim_disk_resize(fixture_host(d, 2), SMALL_BYTES / 2);
+    fixture_join(d, 2, 1);
+    script_require(s, fixture_ready(d, 2, SETTLE_MS), "the new node starts");
+    fixture_run_for(d, RARE_LOOKS_MS / 2);
+    script_require(s, count_votes(d, 2) == ARCS, "the new node has all its votes");
+    script_expect(s, fill(d, FILES * 2 / 3, 0) == 0, "a put fails that the founder has the space for");
     enlarge_and_end(d);
 }
 
@@ -99,6 +113,6 @@ void scenario_limit_witness(struct script *s) {
     swarm_node(&d->stage.swarm, 3)->role = MEMBER_WITNESS;
     join_with(d, 3, SMALL_BYTES / 2);
     sim_disk_fill(fixture_host(d, 3), disk_budget_reserve(SMALL_BYTES / 2) + WITNESS_FREE_BYTES);
-    script_expect(s, fill(d, FILES * 2 / 3) == 0, "a put fails that the founder has the space for");
+    script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == 0, "a put fails that the founder has the space for");
     enlarge_and_end(d);
 }

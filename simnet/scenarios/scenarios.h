@@ -494,6 +494,7 @@
     X(limit_zones, "limit-zones", "a full node keeps the arcs that would lose a zone without it")                      \
     X(limit_founder, "limit-founder", "I22, a full founder keeps its copies beside a larger node")                     \
     X(limit_second, "limit-second", "I22, a second node of half the size refuses no put")                              \
+    X(limit_early, "limit-early", "I22, a second node that is full right after its join refuses no put")               \
     X(limit_witness, "limit-witness", "I22, a small witness does not postpone the limit of a second node")             \
     X(replica_count_space, "replica-count-space", "more replicas than one disk can hold")                              \
     X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                    \

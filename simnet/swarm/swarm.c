@@ -147,6 +147,7 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     t->detour_ms = w->no_detours ? UINT32_MAX : t->detour_ms;
     t->files.settle_ms = w->settle_ms != 0 ? w->settle_ms : t->files.settle_ms;
     t->members.join_after_ms = w->join_after_ms != 0 ? w->join_after_ms : t->members.join_after_ms;
+    t->members.look_every_ms = w->look_every_ms != 0 ? w->look_every_ms : t->members.look_every_ms;
     t->chunks.scrub_period_ms = w->scrub_ms != 0 ? w->scrub_ms : t->chunks.scrub_period_ms;
     t->groups.compare_ms = w->compare_ms != 0 ? w->compare_ms : t->groups.compare_ms;
     t->service.intake_bytes = w->intake_bytes != 0 ? w->intake_bytes : t->service.intake_bytes;

@@ -99,7 +99,7 @@ struct swarm {
     unsigned bits, replicas, zones;
     uint32_t machines; /* See machines.h. */
     uint8_t id[32];    /* The swarm's id, once it is founded. */
-    uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms;
+    uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms, look_every_ms;
     uint32_t intake_bytes, list_chunks, stripe_chunks, repair_items, keys_bytes, code_min_bytes;
     struct swarm_policy policies[SWARM_POLICIES_MAX];
     uint32_t policy_count;
