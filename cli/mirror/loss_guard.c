@@ -146,7 +146,12 @@ void loss_guard_mark(struct loss_guard *guard, struct transfer *t) {
     const uint64_t loss_ms = read_last_loss_ms(guard, t->source_side.shoal);
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
-        if (!entry->is_directory && is_held(guard, entry) && !was_written_after(entry, loss_ms)) {
+        if (!is_held(guard, entry)) {
+            continue;
+        }
+        if (entry->is_directory) {
+            entry->hints.may_be_outdated = true; /* Its times do not date its permissions. */
+        } else if (!was_written_after(entry, loss_ms)) {
             const struct tree_entry *copy = entries_find_key(&t->destination, entry);
             /* A restore gives every file a new storage time. */
             entry->hints.may_be_outdated = copy && (guard->stamp == LOSSES_UNRECORDED || !is_newer(entry, copy));
@@ -165,7 +170,7 @@ const char *option_to_copy_back(const struct tree_options *options) {
 static void report_skipped_by_update(const struct transfer *t) {
     for (size_t i = 0; i < t->source.count; i++) {
         const struct tree_entry *entry = t->source.all[i];
-        const bool is_outdated = entry->hints.may_be_outdated && entry->run.has_failed;
+        const bool is_outdated = entry->hints.may_be_outdated && entry->run.has_failed && !entry->is_directory;
         if (is_outdated && entry_modified_ns(entry) > entry_modified_ns(entry->counterpart)) {
             cli_warning("the kept copy of %s has an earlier modification time, so --update skips it; if it is the "
                         "right version, copy it back with --only '/%s' instead of --update",

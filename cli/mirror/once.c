@@ -23,22 +23,15 @@ static void read_losses(void *ctx, struct transfer *t) {
     loss_guard_read(&run->guard, t->source_side.shoal, t->options->dry_run);
 }
 
-/* A copy within one swarm, or with --at, is the usual way to return to older versions. */
-static bool may_replace_last_copy(const struct transfer *t) {
-    if (t->source_side.tree->swarm == t->target_side.tree->swarm || t->options->at_ms != LISTING_NOW) {
-        return false;
-    }
-    for (size_t i = 0; i < t->destination.count; i++) {
-        if (!t->destination.all[i]->is_directory) {
-            return true;
-        }
-    }
-    return false;
+/* A copy within one swarm, or with --at, is the usual way to return to older versions. A run into an empty target
+ * needs the guard for its bookmark, by which the next run notices a rollback. */
+static bool needs_loss_guard(const struct transfer *t) {
+    return t->source_side.tree->swarm != t->target_side.tree->swarm && t->options->at_ms == LISTING_NOW;
 }
 
 static void trees_listed(void *ctx, struct transfer *t) {
     struct single_run *run = ctx;
-    if (!t->options->plan.delete_extra && may_replace_last_copy(t)) {
+    if (!t->options->plan.delete_extra && needs_loss_guard(t)) {
         loss_guard_open(&run->guard, t->source_side.tree, t->target_side.tree);
     }
     read_losses(run, t);

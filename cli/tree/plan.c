@@ -443,6 +443,27 @@ static bool must_keep_existing(const struct planner *p, const struct tree_entry 
     return !is_unchanged(p, entry);
 }
 
+/* A restore leaves the metadata of an existing root alone. */
+static bool may_open_directory(const struct planner *p, const struct tree_entry *entry) {
+    const struct tree_entry *copy = entry->counterpart;
+    if (!copy || copy->metadata.mode == 0 || entry->metadata.mode == 0 || (is_restore(p) && !entry->parent)) {
+        return false;
+    }
+    const uint32_t from = copy->metadata.mode, to = entry->metadata.mode;
+    const bool narrows = to != from && (to & ~from) == 0;
+    return !narrows && !same_held_metadata(p, entry);
+}
+
+static bool must_keep_last_copy(const struct planner *p, const struct tree_entry *entry) {
+    if (!entry->hints.may_be_outdated) {
+        return false;
+    }
+    if (entry->is_directory) {
+        return may_open_directory(p, entry);
+    }
+    return !(p->options->keeps_newer && has_newer_copy(p, entry));
+}
+
 static void find_changes(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
         struct tree_entry *entry = p->source->all[i];
@@ -471,7 +492,7 @@ static void find_changes(struct planner *p) {
             entry->plan.blocked = true;
             continue;
         }
-        if (!unchanged && entry->hints.may_be_outdated && !(p->options->keeps_newer && has_newer_copy(p, entry))) {
+        if (!unchanged && must_keep_last_copy(p, entry)) {
             entry->plan.blocked = entry->run.has_failed = true;
             p->plan->selected++;
             p->plan->outdated++;

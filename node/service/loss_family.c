@@ -238,6 +238,9 @@ static void counter_raised(void *ctx, int status, const struct raft_config *conf
 
 static void raise_counter(struct loss_work *w) {
     w->stored.serial++;
+    if (w->stored.serial == w->params.bookmark.serial) {
+        w->stored.serial++; /* The reader would take an unchanged bookmark for a failed write. */
+    }
     const struct command command = {.kind = COMMAND_BOOKMARK, .u.bookmark = w->stored};
     groups_command(w->groups, bookmark_group(w), &command, GROUP_TIMEOUT_MS, counter_raised, w);
 }

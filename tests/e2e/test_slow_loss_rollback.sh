@@ -19,6 +19,9 @@ swarm 3 --arcs 4
 create_buckets
 store early 6
 echo early | must shoal 1 put - dated/file
+install -d -m 755 home/closed
+echo text >home/closed/file
+must shoal 1 sync home home/
 shoal 1 invite --client --allow read --prefix plain/ | must "$SHOAL" login --as reader
 stop 1 2 3
 mkdir image busy
@@ -27,7 +30,9 @@ cp -a 1 2 3 image
 for node in 1 2 3; do launch "$node"; done
 await 1 2 3
 store late 3
-must shoal 1 sync --back dated dated/
+chmod 700 home/closed
+must shoal 1 sync home home/
+must shoal 1 sync --back home-copy home/
 echo late >backdated
 touch -d @1700000000 backdated
 must shoal 1 put backdated dated/file
@@ -47,6 +52,7 @@ refused 1 'permission denied' 'it cannot accept the loss' "$SHOAL" lost -s reade
 roll_back
 expect 1 'a sync without --delete notices' shoal 1 sync --back dated dated/
 grep -q -- "--only '/file' instead of --update" stderr || fail "no remedy for an earlier time: $(cat stderr)"
+! grep 'has not recorded' stderr || fail 'the second run of a sync cannot record the rollback'
 must shoal 1 sync --only /file dated dated/
 expect 0 'its remedy ends the hold' shoal 1 sync --back dated dated/
 must cmp backdated dated/file
@@ -54,6 +60,12 @@ echo first | must shoal 1 put - dated/v1/file
 echo second | must shoal 1 put - dated/v2/file
 must shoal 1 sync --back live dated/v2/
 expect 0 'a return to a version from after the loss' shoal 1 sync --back live dated/v1/
+echo later | must shoal 1 put - home/closed/later
+refused 1 'may have lost data' 'a lost chmod of a directory' shoal 1 sync --back home-copy home/
+[ -e home-copy/closed/later ] || fail 'the held directory gets no new files'
+must shoal 1 sync --update home-copy home/
+expect 0 'it is copied back' shoal 1 sync --back home-copy home/
+[ "$(stat -c %a home-copy/closed)" = 700 ] || fail 'the directory was opened'
 
 roll_back
 refused 7 'rolled back.*--snapshot 1' 'a backup notices, without any space' shoal 1 backup backup
