@@ -60,7 +60,11 @@ static void set_metadata(struct tree_restoring *r, struct tree_entry *entry, con
         return;
     }
     (void)snprintf(shown, sizeof(shown), "%s/%s", r->transfer->to, entry->path);
-    if (metadata_report_failure(shown, metadata_apply(fd, metadata)) != CLI_DONE) {
+    const struct metadata_failure failure = metadata_apply(fd, metadata);
+    if (failure.error != 0 && entry->listed.is_only_parent) {
+        cli_warning("%s: cannot set the %s, so it stays private", shown, failure.what);
+        (void)fchmod(fd, S_IRWXU);
+    } else if (metadata_report_failure(shown, failure) != CLI_DONE) {
         transfer_fail(r->transfer, entry);
     }
     close(fd);

@@ -357,3 +357,11 @@ for bucket in flat tree sealed; do
     must shoal 20 restore --to "$work/one" "$work/parents" "$file"
     [ "$(stat -c %a "$work/one/$bucket/home/private")" = 750 ] || fail "an existing folder was changed"
 done
+
+if [ "$(id -u)" = 0 ] && unshare --map-root-user true; then
+    chgrp 1234 "$work/home/private"
+    must shoal 20 sync "$work/home" flat/home/
+    must shoal 20 backup "$work/parents"
+    refused 0 'stays private' "a folder whose group a container lacks" \
+        unshare --map-root-user "$SHOAL" restore --to "$work/contained" "$work/parents" flat/home/private/open/file
+fi
