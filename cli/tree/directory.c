@@ -237,10 +237,15 @@ static void keep_stored_xattrs(const struct file_metadata *stored, struct file_m
 static void keep_stored_access(struct tree_entry *entry) {
     const struct tree_entry *stored = entry->counterpart ? entry->counterpart : entry->origin;
     struct file_metadata *m = &entry->metadata;
+    const bool is_shown_private = !(m->mode & S_IROTH);
     if (entry->hints.has_lost_mode || entry->hints.has_unclear_origin) {
         m->mode = entry->is_directory ? S_IFDIR | S_IRWXU : S_IFREG | S_IRUSR | S_IWUSR;
     }
     if (!stored || !(stored->volume.limits & VOLUME_NO_MODES) || ((stored->metadata.mode ^ m->mode) & S_IFMT)) {
+        return;
+    }
+    if (!entry->counterpart && is_shown_private) { /* An origin is a guess, so it may only narrow that. */
+        m->mode &= metadata_mode_without_acl(&stored->metadata) | S_IRWXU;
         return;
     }
     if (!entry->hints.has_unclear_origin) {

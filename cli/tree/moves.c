@@ -85,9 +85,14 @@ static uint64_t pair_by(entry_order *order, bool with_mode, const struct tree_en
     return pairs;
 }
 
+static bool rounds_times(const struct tree_entries *stored) {
+    const struct volume *local = &stored->all[0]->volume;
+    return local->basis != VOLUME_NATIVE && local->time_unit_ns > 1;
+}
+
 /* A file without a mode, such as an S3 object, gets a new time when it moves. A local file has no listed digest. */
 uint64_t moves_find(const struct tree_entries *source, struct tree_entries *destination, bool both_are_stored) {
-    const bool rounds = source->all[0]->volume.basis == VOLUME_PROBED && source->all[0]->volume.time_unit_ns > 1;
+    const bool rounds = rounds_times(source) || rounds_times(destination);
     const uint64_t with_mode = pair_by(rounds ? by_size_and_rounded_time : by_size_and_time, true, source, destination);
     return with_mode + pair_by(both_are_stored ? by_digest : by_size_and_base_name, false, source, destination);
 }

@@ -21,6 +21,11 @@ static bool is_missing_from(const struct tree_entries *entries, const struct tre
     return !entries_find(entries, entry->path, entry->is_directory);
 }
 
+static bool is_new_or_changed(const struct tree_entries *stored, const struct tree_entry *file) {
+    const struct tree_entry *old = entries_find(stored, file->path, false);
+    return !old || old->size != file->size || !entries_have_same_time(old, file);
+}
+
 /* Orders by size, rounded time, and the last `end_size` bytes of the path, backwards. A slash precedes each path. */
 static int compare_ends(const struct tree_entry *a, const struct tree_entry *b, size_t end_size) {
     const int64_t a_time = entry_modified_ns(a) / VOLUME_COARSEST_NS,
@@ -68,6 +73,11 @@ static void add_candidate(struct tree_entry *entry, struct tree_entry *old) {
 }
 
 static void add_with_parents(const struct origin_search *s, struct tree_entry *entry, struct tree_entry *old) {
+    struct tree_entry *replaced = entries_find(s->stored, entry->path, false);
+    if (replaced && !(old->metadata.mode & S_IROTH)) { /* A private file has taken the name of another. */
+        add_candidate(entry, old);
+        add_candidate(entry, replaced);
+    }
     while (is_missing_from(s->stored, entry) && is_missing_from(s->local, old)) {
         add_candidate(entry, old);
         entry = entry->parent;
@@ -120,7 +130,7 @@ void origins_find(struct tree_entries *local, struct tree_entries *stored) {
     }
     qsort(s.gone, s.count, sizeof(struct tree_entry *), by_ends);
     for (size_t i = 0; s.count > 0 && i < local->count; i++) {
-        if (S_ISREG(local->all[i]->metadata.mode) && is_missing_from(stored, local->all[i])) {
+        if (S_ISREG(local->all[i]->metadata.mode) && is_new_or_changed(stored, local->all[i])) {
             match_longest_end(&s, local->all[i]);
         }
     }

@@ -186,7 +186,7 @@ access_of() { # DIRECTORY
 mkdir -p home/tax/empty
 echo 1 | tee home/tax/a home/tax/b home/tax/edited home/twin1 >home/twin2
 echo single >home/single
-touch -d @1700000000.5 home/tax/* home/twin?
+touch -d @1700000000.5 home/tax/* home/twin? home/single
 chmod 600 home/tax/a home/single home/twin2
 chmod 750 home/tax home/tax/empty
 chown -R 1234:1234 home
@@ -213,6 +213,28 @@ for bucket in home-flat home-fs; do
     modes=$(cd "$bucket" && stat -c %a:%u moved unclear taxes/new | xargs)
     [ "$modes" = '600:1234 600:1234 777:0' ] || fail "the modes are $modes"
 done
+
+mkdir -p album/before
+seq 9 | split -l 1 - album/before/
+echo public >album/public
+(umask 077 && echo 'a secret' >album/secret)
+expect 0 'files with exact times' "$SHOAL" sync album album/
+expect 0 'their rounded copies' "$SHOAL" sync --back --no-owners exfat/album album/
+mv exfat/album/before exfat/album/after
+mv exfat/album/secret exfat/album/public
+expect 0 'renames are no loss' "$SHOAL" sync --delete --hold exfat/album album/
+
+umount exfat
+attach exfat mount.exfat-fuse -o umask=077
+echo x >exfat/album/unrelated
+touch -r exfat/album/after/aa exfat/album/unrelated
+rm exfat/album/after/aa
+expect 0 'a private disk with a file that resembles a public one' "$SHOAL" sync exfat/album album/
+expect 0 'its restore' "$SHOAL" get -r album/ album-again
+[ "$(stat -c %a album-again/unrelated)" = 700 ] || fail 'it has the mode of the other file'
+[ "$(stat -c %a album-again/public)" = 600 ] || fail 'a private file has the mode of the one that it replaced'
+umount exfat
+attach exfat mount.exfat-fuse
 
 found 2 --arcs 4 --replicas 1
 for disk in exfat ntfs; do
