@@ -70,6 +70,7 @@ start 2
 stop_node 3
 restrict 1
 revoke_link 1
+must shoal 1 backup "$work/backup"
 kill_nodes 1 2
 start 3
 give_up 3 1 2
@@ -80,7 +81,11 @@ expect 7 'a disk with lost restrictions' shoal 3 reclaim --yes "$work/1"
 reports '^changed file docs/public$' ', a private ACL$' '^changed file tree/folder/$' 'mode 700' 'in the source: 7;' \
     ', a legal hold, compliance retention until 2099-01-01T00:00:00Z, other tags$'
 reports '^changed file flat/file$' 'content, mode 600$' '^changed file tree/file$' '^changed file sealed/folder/$'
+must shoal 3 backup "$work/backup"
+expect 7 'a backup that has run again since' shoal 3 reclaim --yes "$work/backup"
+reports '^changed file docs/public$' '^changed file flat/file$' '^changed file tree/folder/$'
 restrict 3
+expect 0 'the backup has nothing more' shoal 3 reclaim "$work/backup"
 expect 0 'they are repeated' shoal 3 reclaim "$work/1"
 revoke_link 3
 ! shoal 3 key review | grep '^share link' || fail 'the link stays'

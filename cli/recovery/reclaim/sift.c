@@ -568,7 +568,7 @@ static void select_access_row(struct sift *s, const struct catalog_item *row) {
     const struct digest id = id_of_key(row);
     (void)json_object_del(row->value, "revision");
     select_item(s, row);
-    if (s->evidence.superseded_ms == 0 && !digest_map_get(&s->holdings->facts, &id)) {
+    if (s->ends_history && !digest_map_get(&s->holdings->facts, &id)) {
         note_differing_row(s, row->part);
     }
 }
@@ -617,7 +617,7 @@ static int select_access(struct sift *s) {
     select_by_name(s, "space", S3_CONFIG_SPACE);
     each_item(s, prefix, select_access_row);
     free(prefix);
-    if (!s->evidence.is_related || s->evidence.superseded_ms != 0) {
+    if (!s->evidence.is_related || !s->ends_history) {
         return CLI_DONE;
     }
     return find_absent_rows(s);
@@ -651,6 +651,20 @@ static void sift_items(struct sift *s) {
     each_item(s, CATALOG_KIND("space"), sift_key);
 }
 
+/* The next snapshot of the backup lacks the same changes as the swarm. */
+static bool is_last_before_loss(const struct sift *s) {
+    if (s->state->disks || !s->past->has_open_loss) {
+        return false;
+    }
+    for (size_t i = 0; i < s->evidence.loss_count; i++) {
+        const uint64_t loss_ms = s->evidence.losses[i].time_ms;
+        if (loss_ms >= s->state->snapshot.began_ms && loss_ms <= s->state->superseded_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int sift_select(struct sift *s) {
     struct old_state *state = s->state;
     catalog_init(&s->selected, state->archive);
@@ -664,6 +678,7 @@ int sift_select(struct sift *s) {
     s->evidence.is_related = digest_equal(&state->snapshot.swarm, &s->past->id);
     s->evidence.source_records_losses = state->records_losses;
     s->evidence.superseded_ms = state->superseded_ms;
+    s->ends_history = state->superseded_ms == 0 || is_last_before_loss(s);
     each_item(s, CATALOG_KIND("space"), note_own_space);
     each_item(s, CATALOG_KIND("file"), note_shared);
     if (state->is_mixed) {
@@ -671,7 +686,7 @@ int sift_select(struct sift *s) {
     }
 
     sift_items(s);
-    if (s->past->has_open_loss && s->evidence.is_related && state->superseded_ms == 0) {
+    if (s->past->has_open_loss && s->evidence.is_related && s->ends_history) {
         each_item(s, CATALOG_KIND("file"), sift_changes);
     }
     each_item(s, CATALOG_KIND("fence"), sift_fence);

@@ -34,6 +34,7 @@ struct sift {
     struct catalog selected;
     uint64_t counts[ITEM_CLASSES];
     bool has_other_access; /* the swarm may have lost S3 keys or rules of the state */
+    bool ends_history;     /* no later state of the source shows what became of its permissions */
     bool is_verifying;
     struct digest_map pending; /* the items that sift_select has selected */
     struct buf receipts;

@@ -16,7 +16,7 @@ static int merge_selected(struct reclaim_run *r, struct sift *s) {
     const bool is_ahead = s->evidence.is_related && s->evidence.swarm_era > s->evidence.source_era;
     struct histories h = {.params = &params,
                           .keys = &s->keys,
-                          .added_keys = s->state->superseded_ms == 0 ? r->options.added_keys : NULL,
+                          .added_keys = s->ends_history ? r->options.added_keys : NULL,
                           .dry_run = !r->options.yes,
                           .is_reclaim = true,
                           .was_revoked = sift_was_revoked,
