@@ -14,7 +14,7 @@
 #define POLLS_MAX 60
 
 struct check_state {
-    bool is_running, has_unlisted, lacks_member, lacks_quorum;
+    bool is_running, is_rebuilding, has_unlisted, lacks_member, lacks_quorum;
 };
 
 /* A release that lacks the gauge counts as 0. */
@@ -39,7 +39,7 @@ static void read_member(struct shoal *shoal, const struct shoal_node *node, stru
     shoal_op_free(op);
 }
 
-static struct check_state read_state(struct shoal *shoal) {
+static struct check_state read_state(struct shoal *shoal, bool awaits_rebuild) {
     struct check_state state = {0};
     const struct shoal_swarm *swarm;
     struct shoal_op *op = shoal_status_get(shoal, true);
@@ -54,6 +54,8 @@ static struct check_state read_state(struct shoal *shoal) {
     for (size_t i = 0; i < swarm->node_count; i++) {
         if (swarm->nodes[i]->state != SHOAL_NODE_GONE) {
             read_member(shoal, swarm->nodes[i], &state);
+        } else if (awaits_rebuild && swarm->nodes[i]->replicas > 0) {
+            state.is_rebuilding = true;
         }
     }
 done:
@@ -63,17 +65,17 @@ done:
 
 /* No check ends while a member that may have the chunk is unreachable. If all run, arcs without a leader elect one. */
 static bool may_settle(const struct check_state *state) {
-    return !state->lacks_member && (state->is_running || state->lacks_quorum);
+    return !state->lacks_member && (state->is_running || state->is_rebuilding || state->lacks_quorum);
 }
 
-const char *lost_check_await(struct shoal *shoal) {
-    struct check_state state = read_state(shoal);
+static const char *await_check(struct shoal *shoal, bool awaits_rebuild) {
+    struct check_state state = read_state(shoal, awaits_rebuild);
     for (int polls = 0; may_settle(&state) && polls < POLLS_MAX; polls++) {
         if (polls == 1) {
             cli_log("waiting for the nodes to check their chunks");
         }
         (void)poll(NULL, 0, POLL_MS);
-        state = read_state(shoal);
+        state = read_state(shoal, awaits_rebuild);
     }
 
     if (state.lacks_member) {
@@ -85,11 +87,22 @@ const char *lost_check_await(struct shoal *shoal) {
     if (state.lacks_quorum) {
         return "some arcs have no quorum; follow 'shoal status'";
     }
+    if (state.is_rebuilding) {
+        return "the replicas of a removed node are not rebuilt yet; follow 'shoal status'";
+    }
     if (state.has_unlisted) {
         return "only 'shoal status' and the report of the rescue name some unreadable files; to recover them from an "
                "old disk, give it to 'shoal rescue --from'";
     }
     return NULL;
+}
+
+const char *lost_check_await(struct shoal *shoal) {
+    return await_check(shoal, false);
+}
+
+const char *lost_check_await_rebuild(struct shoal *shoal) {
+    return await_check(shoal, true);
 }
 
 void lost_check_warn(const char *cause) {

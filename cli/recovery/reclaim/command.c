@@ -98,7 +98,7 @@ static int take_sources(struct reclaim_run *r) {
         }
     }
     rescue_warn_of_links(r->disks.sources, r->disks.count);
-    r->gap = lost_check_await(r->shoal);
+    r->gap = lost_check_await_rebuild(r->shoal);
     if (r->disks.count > 0) {
         TRY(old_disks_repair(&r->disks, &r->gap, &r->lost));
     }
@@ -221,7 +221,7 @@ const struct cli_command command_reclaim = {
         "it replaces nothing, and a file that differs becomes NAME.conflict-TAG. Files that were removed on\n"
         "purpose stay removed. It needs space for a copy of the metadata in $TMPDIR or /var/tmp.\n\n"
         "Status 0 means that the sources can be erased. It is 7 if they have data that the swarm lacks, or if\n"
-        "files remain lost, and 5 if the nodes have not finished their check after a minute.\n"
+        "files remain lost, and 5 if the nodes have not finished their check or a rebuild after a minute.\n"
         "The manual page reclaim.md has an example.\n",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = reclaim_main,
