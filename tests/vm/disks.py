@@ -46,7 +46,7 @@ def set_up(guest: Guest) -> None:
 
 
 def replace_beside_ssd(guest: Guest) -> None:
-    replace = from_manual("servers.md", "sudo shoal setup --disk /mnt/d1 --replace")
+    replace = from_manual("servers.md", "sudo shoal setup --disk /mnt/d1 --ssd")
     guest.sh(from_manual("servers.md", "sudo systemctl stop"))
     guest.refuses(replace, "no disk is mounted there")
     format_and_mount(guest, "spare", "d1")
