@@ -119,6 +119,9 @@ def lose_volume(guest: Guest, p: Project, service: str) -> None:
 
 def test_three_nodes(guest: Guest) -> None:
     use_image(guest, "new")
+    # The health checks of three containers can take a whole emulated processor, and then time out.
+    guest.shut_down()
+    guest.boot(slow_clock=True)
     p = three_nodes(guest)
     start_in_turn(guest, p, ["shoal3", "shoal1", "shoal2"])
     p.verify("the containers start one after another")
@@ -135,7 +138,7 @@ def test_three_nodes(guest: Guest) -> None:
     guest.sh("sync")  # Docker does not flush the description of a new container.
     p.files.store_each_size(p.routes["shoal1"])
     guest.cut_power()
-    guest.boot()
+    guest.boot(slow_clock=True)
     p.verify("Docker restarts all after a power cut")
     p.compose("down --volumes")
 
