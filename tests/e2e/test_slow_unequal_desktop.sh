@@ -9,13 +9,13 @@ for node in 1 2 3; do
     disk $node 256
 done
 swarm 3 --arcs 64
-# Small files fill the arcs evenly. With one chunk for each MiB, the desktop's two arcs could have twice the mean size.
+# Small files fill the arcs evenly. With one chunk for each MiB, the desktop's few arcs could have twice the mean size.
 mkdir "$work/files"
 head -c $((73 * mib)) /dev/urandom | split -b 80k - "$work/files/"
 expect 0 "files are stored" shoal 1 put -r "$work/files" files/
 free=$(status_json 1 .usable)
 
-disk 4 256 192
+disk 4 256 181 # Its share is 4.6 arcs. The placement's bounds allow a share below 3.3 to get none.
 join 4 1
 wait_for 60 "the join states what the node adds" grep -q 'this node adds .* MiB of space' "$work/4.log"
 is_fine='.verdict.state == "ok" and .tolerance.spare_nodes == 1'
