@@ -132,28 +132,24 @@ static void pages_read(struct fan_out *fan, int status) {
     buf_release(&rows);
 }
 
+/* A file system has all its names in the arc of its tree, so it does not wait for the other partitions. */
 static void root_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct loss_work *w = ctx;
     struct fs_response response = {0};
     (void)config;
+    if (status == ERR_UNAVAILABLE) {
+        finish(w, status, NULL);
+        return;
+    }
     if (status == 0) {
         status = schema_decode(&fs_response_schema, result, size, &response);
     }
-    if (status != 0 || response.refusal != FS_OK) {
-        finish(w, ERR_UNAVAILABLE, NULL);
-        return;
-    }
-    w->fan.end = 1;
-    pages_read(&w->fan, 0);
+    const bool has_tree = status == 0 && response.refusal == FS_OK;
+    w->fan = (struct fan_out){.end = has_tree ? 1 : NAME_PARTITIONS, .begin = read_partition, .done = pages_read};
+    fan_out_start(&w->fan);
 }
 
-/* A file system has all its names in the arc of its tree, so it does not need the quorums of the other partitions. */
-static void partitions_read(struct fan_out *fan, int status) {
-    struct loss_work *w = work_of(fan);
-    if (status != ERR_UNAVAILABLE || w->pages[0].size == 0) {
-        pages_read(fan, status);
-        return;
-    }
+static void read_root(struct loss_work *w) {
     const struct query query = {.kind = QUERY_FS, .name = w->bucket, .u.fs = {.op = FS_GETATTR, .inode = FS_ROOT}};
     groups_query(w->groups, groups_of(w->groups, name_position(&w->bucket)), &query, GROUP_TIMEOUT_MS, root_read, w);
 }
@@ -169,10 +165,12 @@ static void losses_begin(struct service_request *r, const struct client_message 
         finish(w, ERR_INVALID, NULL);
         return;
     }
-    w->fan = (struct fan_out){.end = MIN(arcs - cursor->arc, LOSS_PAGE_ARCS), .begin = read_arc, .done = pages_read};
     if (w->bucket.bucket_size > 0) {
-        w->fan = (struct fan_out){.end = NAME_PARTITIONS, .begin = read_partition, .done = partitions_read};
-    } else if (cursor->from[0] != LOSS_PENDING) {
+        read_root(w);
+        return;
+    }
+    w->fan = (struct fan_out){.end = MIN(arcs - cursor->arc, LOSS_PAGE_ARCS), .begin = read_arc, .done = pages_read};
+    if (cursor->from[0] != LOSS_PENDING) {
         w->fan.end = 1; /* It continues within an arc. */
     }
     fan_out_start(&w->fan);
