@@ -75,8 +75,8 @@ def parse_options() -> argparse.Namespace:
     options.cases, options.systems = choose(options.cases, CASES), choose(options.systems, SYSTEMS)
     if not all(0 < value < math.inf for value in (options.rounds, options.scale, options.seconds)):
         parser.error("--rounds, --scale and --seconds must be positive")
-    if options.write_manual and (options.baseline or options.systems != choose(DEFAULT_SYSTEMS, SYSTEMS)):
-        parser.error("--write-manual needs the default systems, and no baseline")
+    if options.write_manual and not set(options.systems).issuperset(DEFAULT_SYSTEMS.split(",")):
+        parser.error("--write-manual needs all the default systems; it omits the columns of any others")
     if not any(list_turns(options)):
         parser.error("none of these cases applies to these systems")
     return options
@@ -182,7 +182,7 @@ def main() -> None:
             name: f"{SYSTEMS[name].title.split(',')[0]} {manual.version(find_program(options, name))}"
             for name, _ in turns
         }
-        manual.write(PAGE, samples, flags, versions, machine)
+        manual.write(PAGE, report.select(samples, DEFAULT_SYSTEMS.split(",")), flags, versions, machine)
     if report.has_regressed(samples):
         raise Failure("a figure is beyond its limit against regression; repeat its case on an idle machine")
 

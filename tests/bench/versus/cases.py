@@ -263,7 +263,7 @@ class Case:
 
 def lag_case(trip_ms: int) -> Case:
     setup = Setup("lag", arcs=1, links=(links.gigabit_with_trip(trip_ms),) * 3)
-    return Case(f"Watches, {trip_ms} ms between the nodes", lag, ("shoal", "etcd"), setup)
+    return Case(f"Watches, {trip_ms} ms between the nodes", lag, (*COPIES, "etcd"), setup)
 
 
 def exposure_cases() -> dict[str, Case]:
@@ -307,7 +307,7 @@ CASES = {
     "writes": Case("4 KiB writes, 64 clients", writes, (*COPIES, "etcd"), SMALL),
     "reads": Case("4 KiB reads, 64 clients", reads, COPIES, SMALL),
     "recipes": Case("Coordination", recipes, (*COPIES, "etcd"), SMALL),
-    "gateway": Case("etcd's API, 64 clients", gateway, ("shoal", "etcd"), Setup("gateway", arcs=1)),
+    "gateway": Case("etcd's API, 64 clients", gateway, (*COPIES, "etcd"), Setup("gateway", arcs=1)),
     "lag2": lag_case(2),
     "lag20": lag_case(20),
     "objects": Case("Objects through S3", objects, STORES, SMALL),

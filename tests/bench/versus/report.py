@@ -146,6 +146,13 @@ TARGETS = {
 }
 
 
+def select(samples: Samples, systems: list[str]) -> Samples:
+    return {
+        case: {title: {name: row[name] for name in systems if name in row} for title, row in rows.items()}
+        for case, rows in samples.items()
+    }
+
+
 def median(samples: Samples, case: str, row: str, system: str) -> float | None:
     values = samples.get(case, {}).get(row, {}).get(system)
     return statistics.median(values) if values else None
