@@ -212,7 +212,9 @@ static int merge_all(struct histories *h, uint32_t era) {
 
 int histories_merge(struct histories *h) {
     uint32_t era = 0;
-    TRY(histories_check_added_keys(h));
+    if (!h->is_reclaim) { /* whose keys may be in another source or snapshot */
+        TRY(histories_check_added_keys(h));
+    }
     TRY(era_read(h->params->shoal, &era, &(struct digest){0})); /* It needs admin access too. */
     load_warn_of_space(h->params->args, h->params->catalog, "", true);
     h->sender.archive = h->params->archive;

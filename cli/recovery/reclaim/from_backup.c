@@ -57,6 +57,7 @@ static int take_snapshot(struct reclaim_run *r, struct old_state *state, uint64_
     const int rc = reclaim_state(r, state, &sift);
     sift_release(&sift);
     state->superseded_ms = state->snapshot.began_ms;
+    state->next_loss_stamp = state->snapshot.loss_stamp;
     return rc;
 }
 

@@ -17,6 +17,7 @@ struct old_state {
     struct catalog catalog;
     struct old_disk_set *disks; /* NULL for a backup */
     uint64_t superseded_ms;     /* as in fate.h */
+    uint64_t next_loss_stamp;   /* of the next snapshot of a backup */
     bool records_losses;        /* its swarm is known to have had protocol 13 */
     bool is_mixed;              /* its arcs are from several disks, between which a rollback may lie */
 };

@@ -11,6 +11,7 @@
 #include "cli/backup/selection.h"
 #include "cli/recovery/reclaim/lost_changes.h"
 #include "cli/term/format.h"
+#include "cli/term/losses.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -655,6 +656,11 @@ static void sift_items(struct sift *s) {
 static bool is_last_before_loss(const struct sift *s) {
     if (s->state->disks || !s->past->has_open_loss) {
         return false;
+    }
+    /* The time of a rollback is that of its last discovery, which may follow the next snapshot. */
+    const uint64_t next = s->state->next_loss_stamp;
+    if (next == LOSSES_UNRECORDED || (next != 0 && next != s->state->snapshot.loss_stamp)) {
+        return true;
     }
     for (size_t i = 0; i < s->evidence.loss_count; i++) {
         const uint64_t loss_ms = s->evidence.losses[i].time_ms;
