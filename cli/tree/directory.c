@@ -246,6 +246,9 @@ static void keep_stored_access(struct tree_entry *entry) {
     }
     if (!entry->counterpart && is_shown_private) { /* An origin is a guess, so it may only narrow that. */
         m->mode &= metadata_mode_without_acl(&stored->metadata) | S_IRWXU;
+        if ((stored->metadata.flags & METADATA_OWNER) && stored->metadata.gid != m->gid) {
+            m->mode &= ~(uint32_t)S_IRWXG;
+        }
         return;
     }
     if (!entry->hints.has_unclear_origin) {

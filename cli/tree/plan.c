@@ -449,9 +449,11 @@ static bool may_open_directory(const struct planner *p, const struct tree_entry 
     if (!copy || copy->metadata.mode == 0 || entry->metadata.mode == 0 || (is_restore(p) && !entry->parent)) {
         return false;
     }
-    const uint32_t from = copy->metadata.mode, to = entry->metadata.mode;
-    const bool narrows = to != from && (to & ~from) == 0;
-    return !narrows && !same_held_metadata(p, entry);
+    const struct volume *volume = &stored_of(p, entry)->volume;
+    const struct file_metadata from = volume_reduce(volume, &entry->metadata);
+    struct file_metadata to = volume_reduce(volume, &copy->metadata);
+    to.mode &= from.mode; /* A narrower mode alone opens nothing. */
+    return !same_metadata(p, &from, &to);
 }
 
 static bool must_keep_last_copy(const struct planner *p, const struct tree_entry *entry) {

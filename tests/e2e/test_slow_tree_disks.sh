@@ -218,6 +218,7 @@ mkdir -p album/before
 seq 9 | split -l 1 - album/before/
 echo public >album/public
 (umask 077 && echo 'a secret' >album/secret)
+echo 'for one group' | install -m 640 -g 2345 /dev/stdin album/team
 expect 0 'files with exact times' "$SHOAL" sync album album/
 expect 0 'their rounded copies' "$SHOAL" sync --back --no-owners exfat/album album/
 mv exfat/album/before exfat/album/after
@@ -233,6 +234,12 @@ expect 0 'a private disk with a file that resembles a public one' "$SHOAL" sync 
 expect 0 'its restore' "$SHOAL" get -r album/ album-again
 [ "$(stat -c %a album-again/unrelated)" = 700 ] || fail 'it has the mode of the other file'
 [ "$(stat -c %a album-again/public)" = 600 ] || fail 'a private file has the mode of the one that it replaced'
+umount exfat
+attach exfat mount.exfat-fuse -o umask=027,gid=100
+mv exfat/album/team exfat/album/renamed
+expect 0 'a rename on the disk of another group' "$SHOAL" sync exfat/album album/
+expect 0 'its restore' "$SHOAL" get -r album/ album-of-group
+[ "$(stat -c %a album-of-group/renamed)" = 700 ] || fail 'that group can read the file'
 umount exfat
 attach exfat mount.exfat-fuse
 
