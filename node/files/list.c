@@ -304,6 +304,10 @@ static void tree_listed(void *ctx, int status, const struct raft_config *config,
             "the path '%s' is not UTF-8 or has more than 1024 bytes, so it cannot be listed; rename it through a mount",
             path);
         files_fail(&l->result, rc, "ls", l->query.name.bucket, l->query.name.bucket_size, remedy);
+    } else if (rc == ERR_NO_BUCKET) {
+        files_fail(
+            &l->result, rc, "ls", l->query.name.bucket, l->query.name.bucket_size,
+            "the file system was just removed, or a rescue has lost it; run 'shoal bucket rm', and create it again");
     } else if (rc != 0) {
         fail(l, rc);
     }

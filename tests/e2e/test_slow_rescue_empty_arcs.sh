@@ -53,6 +53,7 @@ wait_for 120 "the verdict ok" says 1 0 '^ok'
 expect 7 "a lost file system does not stop a backup" shoal 1 backup --keep 1 "$work/backup"
 bucket=$(sed -n "s/.*'shoal bucket rm \(tree[0-9]*\)'.*/\1/p" "$work/stderr" | head -n 1)
 [ -n "$bucket" ] || fail "the backup names no lost file system: $(cat "$work/stderr")"
+refused 3 'shoal bucket rm' "a listing gives the same remedy" shoal 1 ls "$bucket/"
 expect 0 "its removal" shoal 1 bucket rm "$bucket"
 expect 0 "its restore" shoal 1 restore --snapshot 1 "$work/backup" "$bucket"
 [ "$(shoal 1 cat "$bucket/file")" = text ] || fail "$bucket/file is not restored"
