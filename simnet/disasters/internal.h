@@ -3,7 +3,7 @@
 #ifndef SHOAL_DISASTERS_INTERNAL_H
 #define SHOAL_DISASTERS_INTERNAL_H
 
-#include "cli/lib/core/verdict.h"
+#include "node/verdict/verdict.h"
 #include "crypto/minmax.h"
 #include "simnet/runner/stage.h"
 

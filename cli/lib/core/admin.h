@@ -3,7 +3,7 @@
 #define SHOAL_CLIENT_ADMIN_H
 
 #include "cli/lib/core/call.h"
-#include "cli/lib/core/verdict.h"
+#include "node/verdict/verdict.h"
 
 struct client_status {
     struct client_message reply; /* a STATUS_REPLY */

@@ -22,14 +22,6 @@ static void request(struct client_status_op *s, enum client_kind kind) {
     }
 }
 
-static void set_roles(struct client_status *status) {
-    for (uint32_t i = 0; i < status->member_count; i++) {
-        const struct fact *role = facts_find(&status->facts, FACT_ROLE, status->members[i].node);
-        const bool is_known = role && role->value < MEMBER_ROLES;
-        status->members[i].role = is_known ? (enum member_role)role->value : MEMBER_STEADY;
-    }
-}
-
 static void conclude(struct client_status_op *s) {
     struct client_status *status = &s->result;
     status->verdict = calloc(1, sizeof(*status->verdict));
@@ -37,7 +29,7 @@ static void conclude(struct client_status_op *s) {
         client_op_fail_as(&s->op, NULL);
         return;
     }
-    set_roles(status);
+    verdict_set_roles(status->members, status->member_count, &status->facts);
     verdict_reach(&status->reply, status->members, status->member_count, &status->facts, status->verdict);
     client_op_finish(&s->op);
 }

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/lib/core/verdict.h"
+#include "node/verdict/verdict.h"
 #include "crypto/count_of.h"
 #include "tests/unit/test.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_VERDICT_MEMBERS_INTERNAL_H
 #define SHOAL_VERDICT_MEMBERS_INTERNAL_H
 
-#include "cli/lib/core/verdict.h"
+#include "node/verdict/verdict.h"
 
 struct swarm_seen {
     const struct client_message *status;

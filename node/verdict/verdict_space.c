@@ -1,7 +1,7 @@
 /* The reasons of a verdict that concern disk space. */
 #include <inttypes.h>
 
-#include "cli/lib/core/verdict_members_internal.h"
+#include "node/verdict/verdict_members_internal.h"
 
 static bool has_replicas(const struct client_member *member) {
     return member->replicas > 0;

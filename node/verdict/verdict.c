@@ -1,10 +1,10 @@
 /* Each reason is a table row, with either a predicate on members or a function that examines the whole swarm. */
-#include "cli/lib/core/verdict.h"
+#include "node/verdict/verdict.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/lib/core/verdict_fork_internal.h"
+#include "node/verdict/verdict_fork_internal.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/minmax.h"
@@ -896,6 +896,14 @@ static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s,
     out->advice.in_place = facts_find(s->facts, FACT_RESCUE, 0) && !facts_find(s->facts, FACT_LOST_WRITES, 0);
     remedy_print(out->remedy, out->advice);
     return true;
+}
+
+void verdict_set_roles(struct client_member *members, size_t count, const struct facts *facts) {
+    for (size_t i = 0; i < count; i++) {
+        const struct fact *role = facts_find(facts, FACT_ROLE, members[i].node);
+        const bool is_known = role && role->value < MEMBER_ROLES;
+        members[i].role = is_known ? (enum member_role)role->value : MEMBER_STEADY;
+    }
 }
 
 void verdict_reach(const struct client_message *status, const struct client_member *members, size_t count,

@@ -1,4 +1,4 @@
-#include "cli/lib/core/verdict_fork_internal.h"
+#include "node/verdict/verdict_fork_internal.h"
 
 #include "node/wire/fork.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_VERDICT_FORK_INTERNAL_H
 #define SHOAL_VERDICT_FORK_INTERNAL_H
 
-#include "cli/lib/core/verdict_members_internal.h"
+#include "node/verdict/verdict_members_internal.h"
 
 bool verdict_reason_suspended(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_removed(const struct swarm_seen *s, struct verdict_reason *out);

@@ -25,6 +25,8 @@ struct swarm_verdict {
     struct verdict_reason reasons[VERDICT_REASONS_MAX]; /* the worst first */
 };
 
+/* The rows of a STATUS_REPLY lack the roles, which verdict_reach needs. */
+void verdict_set_roles(struct client_member *members, size_t count, const struct facts *facts);
 /* status: a STATUS_REPLY; members: all of its rows; facts: the rows of a STATUS_DETAILS_REPLY. */
 void verdict_reach(const struct client_message *status, const struct client_member *members, size_t count,
                    const struct facts *facts, struct swarm_verdict *out);
