@@ -171,6 +171,8 @@ int disk_waits_for_space(const struct disk *d, enum disk_env env);
  * writer is waiting for space.
  */
 uint64_t disk_stalled_ms(const struct disk *d, enum disk_env env);
+/* The same for the writer or for the other reads, whichever is longer. A frozen file system still serves reads. */
+uint64_t disk_partly_stalled_ms(const struct disk *d, enum disk_env env);
 #define DISK_HUNG_MS 10000 /* an environment that stalls this long counts as hung */
 /*
  * Returns 1 if files of the environment were deleted or replaced while open. Writes to them are lost when the process

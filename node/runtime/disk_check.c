@@ -77,7 +77,7 @@ void disks_note_wait(struct node *n) {
 }
 
 static void note_hung(struct node *n, enum disk_env env) {
-    uint64_t stalled_ms = disk_stalled_ms(n->params.disk, env);
+    uint64_t stalled_ms = disk_partly_stalled_ms(n->params.disk, env);
     uint32_t *checks = &n->disks.hung[env];
     if (stalled_ms < DISK_HUNG_MS) {
         if (*checks >= DISKS_HUNG_CHECKS) {

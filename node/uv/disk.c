@@ -215,13 +215,11 @@ int disk_remove_originals(const struct disk *d, enum disk_env env) {
 }
 
 uint64_t disk_stalled_ms(const struct disk *d, enum disk_env env) {
-    CHECK(env < DISK_ENVS);
-    uint64_t now_ms = uv_now(d->loop);
-    const struct op_wait *w = &d->waits[env];
-    if (w->under_way > 0 && now_ms > w->since_ms && !disk_waits_for_space(d, env)) {
-        return now_ms - w->since_ms;
-    }
-    return 0;
+    return disk_waits_for_space(d, env) ? 0 : disk_waits_stalled_ms(&d->waits[env], uv_now(d->loop));
+}
+
+uint64_t disk_partly_stalled_ms(const struct disk *d, enum disk_env env) {
+    return disk_waits_for_space(d, env) ? 0 : disk_waits_partly_stalled_ms(&d->waits[env], uv_now(d->loop));
 }
 
 int disk_lost(const struct disk *d, enum disk_env env) {
@@ -257,7 +255,7 @@ void disk_measure(struct disk *d, struct metrics *out) {
     out->disk_free_bytes = writer_free_bytes(&d->writers[DISK_CHUNKS]);
     for (size_t env = 0; env < DISK_ENVS; env++) {
         struct writer *w = &d->writers[env];
-        out->disk_operations_waiting[env] = d->waits[env].under_way;
+        out->disk_operations_waiting[env] = d->waits[env].all.under_way;
         uv_mutex_lock(&w->mutex);
         out->disk_commit_duration[env] = w->commits.took;
         out->disk_commit_bytes[env] = w->commits.bytes;

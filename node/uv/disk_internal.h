@@ -23,6 +23,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/disk_waits.h"
 #include "node/base/metrics.h"
 #include "node/store/file_system.h"
 #include "node/store/disk_budget.h"
@@ -103,12 +104,6 @@ struct disk_view {
     struct pool_lane *lane;
 };
 
-/* The pending operations of an environment. */
-struct op_wait {
-    uint64_t under_way;
-    uint64_t since_ms; /* time of the last completion, or of the first submission after being idle */
-};
-
 #define POOL_SPARE_THREADS 1 /* for the state, while chunk reads and work use all of theirs */
 #define POOL_THREADS_MAX (UV_DISK_READ_THREADS_MAX + UV_DISK_WORK_THREADS_MAX + POOL_SPARE_THREADS)
 #define LANE_WORK DISK_ENVS
@@ -154,7 +149,7 @@ struct disk {
 
     struct disk_view views[DISK_VIEWS_MAX]; /* loop, like all fields below */
     uint64_t unfinished;                    /* operations whose `done` has not been called yet */
-    struct op_wait waits[DISK_ENVS];
+    struct disk_waits waits[DISK_ENVS];
     unsigned unannounced_reads; /* DISK_META reads for which no thread was woken yet */
     bool failed;
     bool closing;

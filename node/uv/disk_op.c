@@ -96,10 +96,7 @@ void op_begins(struct disk *d, struct disk_op *op, int env) {
     if (env == DISK_ENVS) {
         return;
     }
-    if (d->waits[env].under_way == 0) {
-        d->waits[env].since_ms = uv_now(d->loop);
-    }
-    d->waits[env].under_way++;
+    disk_waits_begin(&d->waits[env], op->kind == OP_POOL, uv_now(d->loop));
 }
 
 void op_ends(struct disk_op *op) {
@@ -107,9 +104,7 @@ void op_ends(struct disk_op *op) {
     CHECK(d->unfinished > 0);
     d->unfinished--;
     if (op->env != DISK_ENVS) {
-        CHECK(d->waits[op->env].under_way > 0);
-        d->waits[op->env].under_way--;
-        d->waits[op->env].since_ms = uv_now(d->loop);
+        disk_waits_end(&d->waits[op->env], op->kind == OP_POOL, uv_now(d->loop));
     }
     op->done(op, op->status);
 }

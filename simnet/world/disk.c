@@ -17,6 +17,7 @@
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/base/container.h"
+#include "node/base/disk_waits.h"
 #include "node/base/metrics.h"
 #include "node/store/chunk_files/chunks.h"
 #include "node/store/disk_budget.h"
@@ -113,10 +114,7 @@ struct disk {
     bool settling[DISK_ENVS];           /* The next commit clears the corruption report. */
     struct sim_op_queue abandoned;      /* After a crash: the operations in flight or submitted since. */
     uint64_t used_bytes, allowed_bytes; /* The node's usage, and its own limit (0 for none). */
-    struct {
-        size_t under_way;
-        uint64_t since_us; /* Time of the last completion, or of the first submission. */
-    } waits[DISK_ENVS];
+    struct disk_waits waits[DISK_ENVS];
     void (*failed)(void *ctx, int status);
     void *failed_ctx;
     bool dead;   /* The host has crashed. */
@@ -201,25 +199,26 @@ static struct disk_op *ops_pop(struct sim_op_queue *q) {
 
 static void wait_begins(struct disk *d, int env, struct disk_op *op) {
     op->env = env;
-    if (env != DISK_ENVS && d->waits[env].under_way++ == 0) {
-        d->waits[env].since_us = d->host->sim->now_us;
+    if (env != DISK_ENVS) {
+        disk_waits_begin(&d->waits[env], op->kind == OP_JOB, d->host->sim->now_us / SIM_MS);
     }
 }
 
 static void finish(struct disk_op *op, int status) {
     struct disk *d = op->disk;
     if (op->env != DISK_ENVS) {
-        CHECK(d->waits[op->env].under_way > 0);
-        d->waits[op->env].under_way--;
-        d->waits[op->env].since_us = d->host->sim->now_us;
+        disk_waits_end(&d->waits[op->env], op->kind == OP_JOB, d->host->sim->now_us / SIM_MS);
     }
     op->done(op, status);
 }
 
 uint64_t disk_stalled_ms(const struct disk *d, enum disk_env env) {
-    CHECK(env < DISK_ENVS);
-    bool waits = d->waits[env].under_way > 0 && !d->writers[env].paused;
-    return waits ? (d->host->sim->now_us - d->waits[env].since_us) / SIM_MS : 0;
+    return disk_waits_for_space(d, env) ? 0 : disk_waits_stalled_ms(&d->waits[env], d->host->sim->now_us / SIM_MS);
+}
+
+uint64_t disk_partly_stalled_ms(const struct disk *d, enum disk_env env) {
+    return disk_waits_for_space(d, env) ? 0
+                                        : disk_waits_partly_stalled_ms(&d->waits[env], d->host->sim->now_us / SIM_MS);
 }
 
 int disk_waits_for_space(const struct disk *d, enum disk_env env) {
@@ -241,12 +240,12 @@ static uint64_t completion(struct disk *d, enum disk_env env, uint64_t least_us,
 }
 
 /* If the environment is hung, reschedules the event for the end of the hang and returns true. */
-static bool hangs(struct disk *d, enum disk_env env, struct event *e) {
+static bool hangs(struct disk *d, uint64_t until_us, struct event *e) {
     struct sim_host *h = d->host;
-    if (h->hung_until_us[env] <= h->sim->now_us) {
+    if (until_us <= h->sim->now_us) {
         return false;
     }
-    events_add(&h->sim->events, e, h->hung_until_us[env]);
+    events_add(&h->sim->events, e, until_us);
     return true;
 }
 
@@ -470,7 +469,7 @@ static void writer_fire(struct event *e) {
     struct sim_op_queue finished = {0};
     struct disk_op *op;
     CHECK(w->state != WRITER_IDLE);
-    if (hangs(d, w->env, e) || d->broken) {
+    if (hangs(d, d->host->writes_hung_until_us[w->env], e) || d->broken) {
         return;
     }
     bool commits = w->state == WRITER_COMMITTING;
@@ -605,7 +604,7 @@ static void worker_fire(struct event *e) {
     struct disk *d = w->disk;
     struct job *j = w->job;
     CHECK(j);
-    if ((j->kind != JOB_WORK && hangs(d, j->env, e)) || d->broken) {
+    if ((j->kind != JOB_WORK && hangs(d, d->host->reads_hung_until_us[j->env], e)) || d->broken) {
         return;
     }
     struct disk_op *op = j->op;
@@ -776,7 +775,7 @@ void disk_measure(struct disk *d, struct metrics *out) {
     out->disk_used_bytes = usage.used_bytes;
     out->disk_free_bytes = usage.free_bytes;
     for (int env = 0; env < DISK_ENVS; env++) {
-        out->disk_operations_waiting[env] = d->waits[env].under_way;
+        out->disk_operations_waiting[env] = d->waits[env].all.under_way;
         out->disk_commit_duration[env] = d->writers[env].took;
         out->disk_commit_bytes[env] = d->writers[env].bytes;
     }

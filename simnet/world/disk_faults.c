@@ -1,6 +1,7 @@
 /* Sets the faults of a host's disk, which outlast its node. disk.c applies them. */
 #include "crypto/check.h"
 #include "simnet/world/internal.h"
+#include "simnet/world/partial_faults.h"
 
 void sim_disk_delay_syncs(struct sim_host *h, uint64_t us) {
     h->chunk_sync_us = us;
@@ -20,14 +21,26 @@ void sim_disk_hang(struct sim_host *h, uint64_t until_us) {
     CHECK(until_us < SIM_FOREVER);
     sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "hang", 4);
     for (int env = 0; env < DISK_ENVS; env++) {
-        h->hung_until_us[env] = until_us;
+        h->reads_hung_until_us[env] = h->writes_hung_until_us[env] = until_us;
     }
 }
 
 void sim_disk_hang_one(struct sim_host *h, enum disk_env env, uint64_t until_us) {
     CHECK(env < DISK_ENVS && until_us < SIM_FOREVER);
     sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "hang one", 8);
-    h->hung_until_us[env] = until_us;
+    h->reads_hung_until_us[env] = h->writes_hung_until_us[env] = until_us;
+}
+
+void sim_disk_hang_writes(struct sim_host *h, enum disk_env env, uint64_t until_us) {
+    CHECK(env < DISK_ENVS && until_us < SIM_FOREVER);
+    sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "hang writes", 11);
+    h->writes_hung_until_us[env] = until_us;
+}
+
+void sim_disk_hang_reads(struct sim_host *h, enum disk_env env, uint64_t until_us) {
+    CHECK(env < DISK_ENVS && until_us < SIM_FOREVER);
+    sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "hang reads", 10);
+    h->reads_hung_until_us[env] = until_us;
 }
 
 void sim_disk_fail_commit(struct sim_host *h, enum disk_env env) {
@@ -41,7 +54,7 @@ void sim_disk_repair(struct sim_host *h) {
     for (int env = 0; env < DISK_ENVS; env++) {
         h->slow_factor[env] = 1;
         h->fail_commit[env] = false;
-        h->hung_until_us[env] = 0;
+        h->reads_hung_until_us[env] = h->writes_hung_until_us[env] = 0;
     }
     h->chunk_sync_us = h->cold_read_us = 0;
     h->others_bytes = 0;

@@ -318,6 +318,12 @@ static void deliver(struct net_conn *from, struct net_conn *to) {
     }
 }
 
+static bool drops_next(const struct net_conn *from) {
+    const struct path *p = stream_path(from->stream, from);
+    const struct segment *g = STAILQ_FIRST(&from->out.segments);
+    return stream_blocked(from->stream, from) || (p && g && p->packet_max > 0 && g->size > p->packet_max);
+}
+
 static void flow_arrive(struct event *e) {
     struct flow *f = CONTAINER(e, struct flow, arrive);
     struct net_conn *from = CONTAINER(f, struct net_conn, out);
@@ -327,9 +333,9 @@ static void flow_arrive(struct event *e) {
     uint64_t clogged_until = stream_clogged_until(st, from);
     if (to->state == END_CONNECTING || to->paused) {
         f->held = true;
-    } else if (stream_blocked(st, from) && f->unattended) {
+    } else if (drops_next(from) && f->unattended) {
         flow_drop(from);
-    } else if (stream_blocked(st, from)) {
+    } else if (drops_next(from)) {
         f->stalled = true;
         f->stalled_us = s->now_us;
         stall_arm(from);
@@ -368,7 +374,7 @@ void flow_retry(struct net_conn *from) {
     struct flow *f = &from->out;
     struct stream *st = from->stream;
     struct sim *s = st->sim;
-    if (f->stalled && !stream_blocked(st, from)) {
+    if (f->stalled && !drops_next(from)) {
         /* The retransmission backoff grows with the length of the outage (RFC 6298 §5.5). */
         uint64_t lasted = s->now_us - f->stalled_us;
         uint64_t longest = lasted < SIM_RETRY_US_MAX ? lasted : SIM_RETRY_US_MAX;

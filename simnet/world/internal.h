@@ -57,6 +57,7 @@ struct random {
 
 struct path { /* One direction between two hosts. */
     struct sim_link link;
+    uint32_t packet_max; /* 0: no limit. */
     uint64_t clogged_until_us;
     uint32_t instead; /* Host that the destination's address is redirected to, or 0. */
     bool blocked;
@@ -114,7 +115,7 @@ struct sim_host {
     uint64_t cold_read_us;  /* See sim_disk_cold_reads. */
     struct sim_disk_work work[DISK_ENVS];
     uint64_t view_read_us; /* See sim_disk_slow_views. */
-    uint64_t hung_until_us[DISK_ENVS];
+    uint64_t reads_hung_until_us[DISK_ENVS], writes_hung_until_us[DISK_ENVS];
     uint64_t txn_bytes;               /* See sim_disk_limit_txns. */
     uint64_t file_bytes[DISK_ENVS];   /* Allocated in the file system, excluding holes. */
     uint64_t pinned_bytes[DISK_ENVS]; /* Part of `file_bytes` that is freed but not yet reusable. */

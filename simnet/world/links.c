@@ -1,6 +1,7 @@
 /* The network paths between hosts and their faults: link quality, blocks, redirects, stalls and partitions. */
 #include "crypto/check.h"
 #include "simnet/world/internal.h"
+#include "simnet/world/partial_faults.h"
 
 struct path *sim_path(const struct sim *s, uint32_t from, uint32_t to) {
     CHECK(from >= 1 && from <= s->host_count);
@@ -31,6 +32,12 @@ static void path_block(struct sim *s, uint32_t from, uint32_t to, bool blocked) 
 
 void sim_link_block(struct sim *s, uint32_t from, uint32_t to, bool blocked) {
     path_block(s, from, to, blocked);
+    sim_net_paths_changed(s);
+}
+
+void sim_link_limit_packets(struct sim *s, uint32_t from, uint32_t to, uint32_t size_max) {
+    sim_record_event(s, SIM_FAULT, from, (uint64_t)to << 32 | size_max, "packets", 7);
+    sim_path(s, from, to)->packet_max = size_max;
     sim_net_paths_changed(s);
 }
 
