@@ -145,6 +145,8 @@ static const char *const templates[REMEDY_KINDS] = {
 
     [REMEDY_READ_LOG] = "read the node's log before you stop it",
     [REMEDY_CHECK_DISK] = "check the disk, and restart the node when the disk works",
+    [REMEDY_CHECK_LINK] =
+        "check the network of that node; if only large packets are lost, lower the MTU of its interface",
     [REMEDY_CHECK_SLOW_DISK] = "stop other programs that use the disk; if it stays slow, replace it",
     [REMEDY_WATCH_DISK] =
         "'shoal scrub --now' there, and then 'shoal lost', show whether any remains. Deleting a "

@@ -91,6 +91,7 @@ enum remedy_kind {
     /* Disks */
     REMEDY_READ_LOG,
     REMEDY_CHECK_DISK,
+    REMEDY_CHECK_LINK,
     REMEDY_CHECK_SLOW_DISK,
     REMEDY_WATCH_DISK,
     REMEDY_REMOVE_FILES,
