@@ -38,5 +38,9 @@ void notify(const char *state) {
     (void)state;
 }
 
+void notify_without_waiting(const char *state) {
+    (void)state;
+}
+
 void notify_alive(void) {
 }

@@ -76,8 +76,9 @@ struct host {
     bool settled;           /* the member table has its settings */
     bool warned_of_preview; /* since its role last changed */
     bool failed;
-    bool needs_operator;  /* a restart would fail in the same way */
-    char local[PATH_MAX]; /* path of the Unix socket */
+    bool needs_operator;       /* a restart would fail in the same way */
+    char local[PATH_MAX];      /* path of the Unix socket */
+    char title[NODE_LINE_MAX]; /* identifies the node in the status line of its service */
 };
 
 /* ---- callbacks from the node ------------------------------------------------------------------------------------- */
@@ -156,14 +157,23 @@ static void host_on_change_committed(void *ctx, const struct member_settings *ap
 static void host_on_ready(void *ctx, const struct node_ready *ready) {
     struct host *h = ctx;
     h->served = true;
-    char id[HEX_SIZE(READY_ID)], swarm[HEX_SIZE(READY_ID)], state[NODE_LINE_MAX];
+    char id[HEX_SIZE(READY_ID)], swarm[HEX_SIZE(READY_ID)], state[NOTIFY_STATE_SIZE];
     hex_encode(h->identity.public_key, READY_ID, id);
     hex_encode(ready->swarm, READY_ID, swarm);
     printf("ready: node %u (%s) of swarm %s at %s, %u arcs, %u replicas\n", ready->node, id, swarm, ready->addr,
            ready->arcs, ready->replicas);
     fflush(stdout);
-    snprintf(state, sizeof(state), "READY=1\nSTATUS=node %u of swarm %s at %s", ready->node, swarm, ready->addr);
+    snprintf(h->title, sizeof(h->title), "node %u of swarm %s at %s", ready->node, swarm, ready->addr);
+    snprintf(state, sizeof(state), "READY=1\n" NOTIFY_STATUS "%s", h->title);
     notify(state);
+}
+
+static void host_on_judged(void *ctx, const struct health_summary *health) {
+    const struct host *h = ctx;
+    char state[NOTIFY_STATE_SIZE];
+    snprintf(state, sizeof(state), NOTIFY_STATUS "%s: %s%s%s", h->title, verdict_name(health->state),
+             health->state == VERDICT_OK ? "" : ": ", health->problem);
+    notify_without_waiting(state);
 }
 
 /* Called from deep inside the node, so it only records the failure and stops the loop after this iteration. */
@@ -624,6 +634,7 @@ static int host_start_node(struct host *h) {
         .settled = host_on_settled,
         .change_committed = host_on_change_committed,
         .ready = host_on_ready,
+        .judged = host_on_judged,
         .failed = host_on_failed,
         .left = host_on_left,
         .ctx = h,

@@ -46,6 +46,10 @@ void notify(const char *state) {
     send_state(state, 0);
 }
 
+void notify_without_waiting(const char *state) {
+    send_state(state, MSG_DONTWAIT);
+}
+
 void notify_alive(void) {
     if (getenv("WATCHDOG_USEC")) {
         send_state("WATCHDOG=1", MSG_DONTWAIT);

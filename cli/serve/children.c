@@ -246,7 +246,7 @@ static void take_signal(struct serve_parent *s, int number) {
 /* Any process can send to the socket, so the kernel names the sender. */
 static void take_notification(struct serve_parent *s) {
     static const char ready[] = "READY=1";
-    char text[sizeof(ready)] = "";
+    char text[NOTIFY_STATE_SIZE] = "";
     _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct ucred))];
     struct msghdr message = {.msg_iov = &(struct iovec){text, sizeof(text) - 1},
                              .msg_iovlen = 1,
@@ -264,6 +264,10 @@ static void take_notification(struct serve_parent *s) {
     struct serve_process *process = find(s, sender.pid);
     if (!process) {
         return;
+    }
+    text[strcspn(text, "\n")] = '\0';
+    if (strncmp(text, NOTIFY_STATUS, strlen(NOTIFY_STATUS)) == 0 && process->child->role == SERVE_ESSENTIAL) {
+        notify_without_waiting(text);
     }
     if (strcmp(text, ready) == 0) {
         process->up = process->was_up = true;

@@ -403,6 +403,14 @@ static void on_settled(void *ctx, const struct member *own) {
     }
 }
 
+static void on_judged(void *ctx) {
+    const struct node *n = ctx;
+    const struct health_summary health = roster_health(n->roster);
+    if (n->ready && n->params.judged) {
+        n->params.judged(n->params.ctx, &health);
+    }
+}
+
 static void on_change_committed(void *ctx, const struct member_settings *applied) {
     const struct node *n = ctx;
     n->params.change_committed(n->params.ctx, applied);
@@ -527,6 +535,7 @@ static int make_roster(struct node *n) {
                                    .begun = boot_start,
                                    .changed = on_table_changed,
                                    .settled = on_settled,
+                                   .judged = on_judged,
                                    .change = params->change,
                                    .change_committed = on_change_committed,
                                    .ctx = n};

@@ -4,7 +4,7 @@
 
 #include "crypto/ticket.h"
 #include "node/service/service.h"
-#include "node/swarm/roster.h"
+#include "node/swarm/health.h"
 
 struct node;
 
@@ -94,6 +94,7 @@ struct node_params {
     void (*ready)(void *ctx, const struct node_ready *ready);                   /* once, when the node starts serving */
     void (*failed)(void *ctx, int status, const char *message); /* fatal, at any time, once: stop the process */
     void (*left)(void *ctx, const char *message); /* once, when removed from the swarm: stop the process */
+    void (*judged)(void *ctx, const struct health_summary *health); /* periodically after `ready`; may be NULL */
     void *ctx;
     struct log *log; /* may be NULL */
 };

@@ -205,6 +205,8 @@ struct roster {
     struct fit_state fit;
     struct upgrade upgrade;
     struct upkeep *upkeep;
+    struct lasting *lasting;
+    struct health_watch *health;
     struct incarnations *incarnations;
     struct unreadable *unreadable;
     struct loss_watch *loss_watch; /* NULL until it is needed */

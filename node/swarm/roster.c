@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/store/repair/store_report.h"
+#include "node/swarm/health_internal.h"
 #include "node/swarm/nat_internal.h"
 #include "node/swarm/rescue_internal.h"
 #include "node/swarm/rivals_internal.h"
@@ -140,6 +141,7 @@ int roster_load(struct txn *txn, struct roster *r) {
     TRY(suspension_load(txn, r));
     TRY(peer_addresses_load(txn, r));
     TRY(endorsements_load(txn, r->endorsements));
+    lasting_load(txn, r->lasting);
     return table_load(txn, r);
 }
 
@@ -219,6 +221,11 @@ static int create_parts(struct roster *r) {
     TRY(members_new(&r->members));
     TRY(incarnations_new(r, &r->incarnations));
     TRY(endorsements_new(r, &r->endorsements));
+    r->lasting = lasting_new(r);
+    r->health = health_new(r);
+    if (!r->lasting || !r->health) {
+        return ERR_NOMEM;
+    }
     return upkeep_new(r, &r->upkeep);
 }
 
@@ -265,6 +272,8 @@ void roster_free(struct roster *r) {
     members_free(r->members);
     free(r->addresses.rows);
     free(r->advice.absences);
+    free(r->lasting);
+    free(r->health);
     free(r);
 }
 

@@ -64,6 +64,7 @@ struct roster_params {
     void (*requires)(void *ctx, uint32_t protocol);
     void (*begun)(void *ctx);   /* see roster_begin */
     void (*changed)(void *ctx); /* a newer table was adopted */
+    void (*judged)(void *ctx);  /* roster_health has been refreshed */
     /* The table holds this node's settings. Called again for every newer table. */
     void (*settled)(void *ctx, const struct member *own);
     struct member_settings change; /* of this node's row, proposed until it is committed; `which` 0: none */
@@ -140,10 +141,9 @@ typedef void roster_changed_cb(void *ctx, int status, const char *message);
 typedef void roster_tickets_cb(void *ctx, int status, const struct client_ticket *tickets, uint32_t count, bool more);
 
 #define ROSTER_STATUS_ROWS_MAX 4608 /* rows of a STATUS_REPLY that are certain to fit into a frame */
-/* Fills a STATUS_REPLY and its rows. If the table has too many, it omits members that are gone first, and roster_facts
- * reports that. ERR_UNAVAILABLE: the node has not started, or has stopped. */
-int roster_status(struct roster *r, struct client_message *out, struct client_member rows[ROSTER_STATUS_ROWS_MAX],
-                  uint32_t *ret_count);
+/* Fills a STATUS_REPLY and its rows, one for each member. If the table has too many, it omits members that are gone
+ * first, and roster_facts reports that. ERR_UNAVAILABLE: the node has not started, or has stopped. */
+int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t *ret_count);
 /* Sets the fields of a STATUS_REPLY that describe the responding node. */
 void roster_status_set_local(const struct roster *r, struct client_message *out);
 /* Fills the rows of an ARCS_REPLY. ERR_UNAVAILABLE, ERR_NOMEM. */

@@ -122,8 +122,7 @@ static bool is_readable(const struct peer_ping *ping) {
     return ping && (ping->disk == DISK_WORKS || ping->disk == DISK_FULL);
 }
 
-int roster_status(struct roster *r, struct client_message *out, struct client_member rows[ROSTER_STATUS_ROWS_MAX],
-                  uint32_t *ret_count) {
+int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t *ret_count) {
     uint32_t led = 0, under = 0, count = 0, excess = status_rows_omitted(r);
     struct peer_ping own = {0};
     if (r->state != ROSTER_RUNNING) {

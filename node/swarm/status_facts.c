@@ -15,6 +15,7 @@
 #include "node/groups/placement/recoding.h"
 #include "node/groups/requests/dates.h"
 #include "node/groups/storage/full_stores.h"
+#include "node/swarm/health_internal.h"
 #include "node/swarm/loss_watch.h"
 #include "node/swarm/nat_internal.h"
 #include "node/swarm/rivals_internal.h"
@@ -189,6 +190,7 @@ static void add_coded(const struct roster *r, struct facts *out) {
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
 static fact_source *const own_sources[] = {add_usable,
+                                           health_add_facts,
                                            lost_quorum_add_own_facts,
                                            loss_watch_add_facts,
                                            nat_add_facts,
@@ -203,7 +205,8 @@ static fact_source *const own_sources[] = {add_usable,
                                            add_slow_disk,
                                            repair_status_add_facts,
                                            suspension_add_facts,
-                                           rivals_add_facts};
+                                           rivals_add_facts,
+                                           overdue_add_facts};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
 static fact_source *const view_sources[] = {add_contact,
                                             add_refused_peers,
@@ -246,6 +249,7 @@ struct facts_poll {
     struct facts facts;
     struct timer timer; /* completes the poll outside the caller's stack */
     uint32_t pending;
+    bool is_quiet;
     roster_facts_cb *done;
     void *ctx;
     struct facts_request requests[]; /* one for each member */
@@ -262,9 +266,11 @@ static void poll_free(struct waiter *waiter) {
 static void poll_complete(struct timer *timer) {
     struct facts_poll *p = CONTAINER(timer, struct facts_poll, timer);
     host_facts_add_shared_kernel(p->roster, &p->facts);
-    forecast_add_files_fit(p->roster, &p->facts);
-    forecast_add_host_loss(p->roster, &p->facts);
-    layout_add_facts(p->roster, &p->facts);
+    if (!p->is_quiet) {
+        forecast_add_files_fit(p->roster, &p->facts);
+        forecast_add_host_loss(p->roster, &p->facts);
+        layout_add_facts(p->roster, &p->facts);
+    }
     add_roles(p->roster, &p->facts);
     lost_quorum_add_facts(p->roster, &p->facts);
     tolerance_add_facts(p->roster, &p->facts);
@@ -309,13 +315,25 @@ static bool is_polled(const struct roster *r, const struct member *member) {
     return may_dial || (connection.open && connection.heard);
 }
 
-void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
+/* Before FEATURE_NEIGHBOURS, any request makes an idle node ping faster. */
+static bool is_polled_quietly(const struct roster *r, const struct member *member) {
+    if (!groups_has_feature(r->params.groups, FEATURE_NEIGHBOURS) || !is_polled(r, member)) {
+        return false;
+    }
+    return roster_observes(r) || member->node == peers_best_observer(r->params.peers);
+}
+
+static void poll_begin(struct roster *r, bool is_quiet, roster_facts_cb *done, void *ctx) {
     size_t members = members_count(r->members);
     struct facts_poll *p = calloc(1, sizeof(*p) + members * sizeof(p->requests[0]));
     struct buf empty;
     CHECK(p && done);
-    *p = (struct facts_poll){
-        .waiter.free = poll_free, .roster = r, .timer.fire = poll_complete, .done = done, .ctx = ctx};
+    *p = (struct facts_poll){.waiter.free = poll_free,
+                             .roster = r,
+                             .timer.fire = poll_complete,
+                             .is_quiet = is_quiet,
+                             .done = done,
+                             .ctx = ctx};
     LIST_INSERT_HEAD(&r->waiters, &p->waiter, link);
 
     add_own(r, &p->facts);
@@ -326,7 +344,7 @@ void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
     buf_init(&empty, PEER_BODY_MAX);
     for (size_t i = 0; i < members && groups_has_feature(r->params.groups, FEATURE_STATUS_FACTS); i++) {
         const struct member *member = members_at(r->members, i);
-        if (is_polled(r, member)) {
+        if (is_quiet ? is_polled_quietly(r, member) : is_polled(r, member)) {
             p->requests[i] = (struct facts_request){.poll = p, .node = member->node};
             p->pending++;
             peers_request(r->params.peers, member->node, LANE_CONTROL, OP_FACTS, &empty, FACTS_TIMEOUT_MS,
@@ -334,4 +352,12 @@ void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
         }
     }
     poll_advance(p);
+}
+
+void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
+    poll_begin(r, false, done, ctx);
+}
+
+void status_facts_gather_quietly(struct roster *r, roster_facts_cb *done, void *ctx) {
+    poll_begin(r, true, done, ctx);
 }

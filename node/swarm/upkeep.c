@@ -21,7 +21,7 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/leader_task.h"
-#include "node/swarm/internal.h"
+#include "node/swarm/health_internal.h"
 #include "node/swarm/rivals_internal.h"
 
 #define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
@@ -275,10 +275,10 @@ static bool may_mark_out(const struct roster *r, const struct member *absent) {
     return majority_stays(r) && !leaves_one_voter(r, absent);
 }
 
-/* Returns 0 if the member is never marked out. */
+/* Returns 0 if the member is never marked out. A restart does not renew the long period of a part-time member. */
 static uint64_t grace_ms(const struct roster *r, const struct member *row) {
     const uint64_t usual_ms = r->params.tuning.out_after_ms;
-    if (usual_ms == 0 || row->role != MEMBER_PART_TIME) {
+    if (usual_ms == 0 || row->role != MEMBER_PART_TIME || overdue_includes(r, row->node)) {
         return usual_ms;
     }
     return MAX(usual_ms, r->params.tuning.part_time_out_ms);
@@ -461,6 +461,7 @@ static void upkeep_fire(struct timer *timer) {
     fit_run(r);
     advice_run(r);
     rivals_run(r);
+    health_run(r->health);
     leader_task_due(u->task, GROUPS_ROOT);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }

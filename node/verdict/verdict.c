@@ -439,7 +439,7 @@ static bool absence_explains(const struct swarm_seen *s) {
     if (away == 0 || away - count_members(s, is_part_time_away) >= expected) {
         return false;
     }
-    if (count_members(s, is_unexpectedly_down) > 0) {
+    if (count_members(s, is_unexpectedly_down) > 0 || verdict_find_overdue(s).nodes.count > 0) {
         return false;
     }
     return count_below(s, expected - MIN(away, expected - 1)) == 0 && !is_unavailable(s);
@@ -488,6 +488,9 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
     add_short_arcs(s, out);
     if (lacks_quorum(s) || (nodes_down(s, is_unreachable).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
         return true; /* Another reason gives the cause. */
+    }
+    if (verdict_explain_overdue(s, out)) {
+        return true;
     }
 
     const bool has_lost_chunks = facts_find(s->facts, FACT_LOST_CHUNKS, 0) != NULL;

@@ -122,6 +122,14 @@ static inline uint32_t add_nodes(char text[PHRASE_SIZE], const struct swarm_seen
     return list.count;
 }
 
+/* verdict_overdue.c */
+struct overdue_members {
+    struct node_list nodes;
+    uint64_t least_ms; /* the shortest of their absences */
+};
+struct overdue_members verdict_find_overdue(const struct swarm_seen *s);
+bool verdict_explain_overdue(const struct swarm_seen *s, struct verdict_reason *out);
+
 /* verdict_space.c. Each returns whether it applies. */
 bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_metadata(const struct swarm_seen *s, struct verdict_reason *out);

@@ -61,7 +61,10 @@
     X(RIVAL, "`node` is in contact with node `other` of another history; `value` is an enum rival_state")        \
     X(LAYOUT, "`value` replicas, and the role `other` for `node` if any, are better; `text` states why")         \
     X(LOSS, "an arc of `node` has a pending loss from `value` ms ago, with the enum loss_cause `other`")         \
-    X(REPAIR_LIMIT, "the enum pace_limit `value` holds back the background work of `node`; `text` states that")
+    X(REPAIR_LIMIT, "the enum pace_limit `value` holds back the background work of `node`; `text` states that")  \
+    X(OVERDUE, "`node` has not reached the part-time member `other` for `value` ms, which is too long")          \
+    X(LOST_RULES, "`node` leads the arc of the S3 configuration, which is known to lack rows")                   \
+    X(VERDICT, "`node` has seen a problem for `value` ms; `other` is an enum swarm_health, and `text` the reason")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,
