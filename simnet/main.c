@@ -299,8 +299,8 @@ static void list_scenarios(void) {
 
 static void print_metrics(const struct metrics *sum) {
     struct buf text;
-    buf_init(&text, CLIENT_TEXT_MAX);
-    metrics_write(sum, &text);
+    buf_init(&text, FRAME_MAX);
+    (void)metrics_write_page(sum, 0, &text);
     (void)fwrite(text.bytes, 1, text.size, stdout);
     buf_release(&text);
 }

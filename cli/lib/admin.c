@@ -188,30 +188,12 @@ struct shoal_op *shoal_vouch(struct shoal *s) {
     return request(s, "vouch", &(const struct client_message){.kind = CLIENT_VOUCH}, CLIENT_EFFECT_ONCE, refusal);
 }
 
-struct shoal_op *shoal_metrics(struct shoal *s) {
-    return request(s, "metrics", &(const struct client_message){.kind = CLIENT_METRICS}, CLIENT_EFFECT_NONE, NULL);
-}
-
-struct shoal_op *shoal_node_metrics(struct shoal *s, uint32_t node) {
-    const struct client_message message = {.kind = CLIENT_NODE_METRICS, .u.telemetry.node = node};
-    return request(s, "metrics", &message, CLIENT_EFFECT_NONE, NULL);
-}
-
 static int take_text(struct shoal_op *op, enum client_kind kind, void *ret_text) {
     const struct lib_admin_op *a = (const struct lib_admin_op *)op;
     TRY(take_response(op, kind));
     TRY(lib_scratch_reset(op, a->response->u.text.size + 1));
     *(const char **)ret_text = lib_scratch_text(op, a->response->u.text.bytes, a->response->u.text.size);
     return 0;
-}
-
-static int take_metrics(struct shoal_op *op, void *ret_text) {
-    const struct lib_admin_op *a = (const struct lib_admin_op *)op;
-    return take_text(op, a->kind == CLIENT_NODE_METRICS ? a->kind : CLIENT_METRICS, ret_text);
-}
-
-int shoal_metrics_result(struct shoal_op *op, const char **ret_text) {
-    return lib_wait(op, &admin_family, take_metrics, (void *)ret_text);
 }
 
 /* ---- lost nodes ------------------------------------------------------------------------------------------------- */

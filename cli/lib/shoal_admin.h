@@ -35,6 +35,9 @@ int shoal_era_result(struct shoal_op *op, uint32_t *ret_era, struct shoal_digest
 
 enum shoal_health { SHOAL_HEALTHY, SHOAL_DEGRADED, SHOAL_UNAVAILABLE };
 const char *shoal_health_name(int health); /* "ok", "degraded" or "unavailable" */
+/* The node responds from memory, to any client. If the swarm has not been healthy for 15 minutes, shoal_op_warning then
+ * has a line for the user. SHOAL_ERR_VERSION: the node runs release 0.7.0 or an earlier one. */
+struct shoal_op *shoal_health_check(struct shoal *s);
 enum shoal_node_state { SHOAL_NODE_JOINING, SHOAL_NODE_UP, SHOAL_NODE_DRAINING, SHOAL_NODE_OUT, SHOAL_NODE_GONE };
 
 struct shoal_reason { /* its layout never changes */

@@ -1,4 +1,4 @@
-/* shoal_status_get and shoal_peer_list. */
+/* shoal_status_get, shoal_health_check and shoal_peer_list. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -222,6 +222,17 @@ static int take_status(struct shoal_op *op, void *ret_swarm) {
 
 int shoal_status_result(struct shoal_op *op, const struct shoal_swarm **ret_swarm) {
     return lib_wait(op, &status_family, take_status, (void *)ret_swarm);
+}
+
+struct shoal_op *shoal_health_check(struct shoal *s) {
+    static const struct lib_family family = {.size = sizeof(struct shoal_op)};
+    const struct client_message request = {.kind = CLIENT_HEALTH};
+    const struct client_call_params call = {.request = &request, .verb = "health", .optional = true};
+    struct shoal_op *op = lib_begin(s, &family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_call(s->core, NULL, &call));
 }
 
 const char *shoal_health_name(int health) {

@@ -1,4 +1,4 @@
-/* The ring, and the lost chunks and the activity of nodes. */
+/* The ring, and the lost chunks, the metrics and the activity of nodes. */
 #include <string.h>
 
 #include "cli/lib/internal.h"
@@ -76,6 +76,36 @@ static int take_lost(struct shoal_op *op, void *ret_lost) {
 
 int shoal_lost_next(struct shoal_op *op, const struct shoal_lost **ret_lost) {
     return lib_wait(op, &lost_family, take_lost, (void *)ret_lost);
+}
+
+/* ---- metrics ---------------------------------------------------------------------------------------------------- */
+
+static const struct lib_family metrics_family = {.size = sizeof(struct shoal_op)};
+
+static struct shoal_op *read_metrics(struct shoal *s, enum client_kind kind, uint32_t node) {
+    struct shoal_op *op = lib_begin(s, &metrics_family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_metrics(s->core, NULL, kind, node));
+}
+
+struct shoal_op *shoal_metrics(struct shoal *s) {
+    return read_metrics(s, CLIENT_METRICS, 0);
+}
+
+struct shoal_op *shoal_node_metrics(struct shoal *s, uint32_t node) {
+    return read_metrics(s, CLIENT_NODE_METRICS, node);
+}
+
+static int take_metrics(struct shoal_op *op, void *ret_text) {
+    TRY(op->core->status);
+    *(const char **)ret_text = client_metrics_text(op->core);
+    return 0;
+}
+
+int shoal_metrics_result(struct shoal_op *op, const char **ret_text) {
+    return lib_wait(op, &metrics_family, take_metrics, (void *)ret_text);
 }
 
 /* ---- activity --------------------------------------------------------------------------------------------------- */

@@ -6,6 +6,9 @@
 #include "crypto/minmax.h"
 #include "node/base/prometheus.h"
 
+#define SERIES_SIZE_MAX 8192 /* a histogram, with the comments of its family */
+#define SAMPLE_SIZE_MAX 256
+
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
 enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_DURATION };
@@ -101,45 +104,83 @@ static const char *label_text(const struct metrics *m, const struct label *label
     return label->name(m, value);
 }
 
-static void write_row(struct prometheus *writer, const struct metrics *m, const struct metric *row, bool is_brief) {
+static unsigned count_series(const struct metric *row) {
+    return labels[row->first].values * labels[row->second].values;
+}
+
+static const void *value_of(const struct metrics *m, const struct metric *row, unsigned series) {
+    return (const char *)m + row->at + row->size / count_series(row) * series;
+}
+
+static void write_family(struct buf *out, const struct metric *row) {
     static const char *const types[] = {"counter", "gauge", "histogram"};
+    prometheus_family(&(struct prometheus){.out = out}, row->name, types[row->type], row->help);
+}
+
+static void write_series(struct buf *out, const struct metrics *m, const struct metric *row, unsigned series) {
+    struct prometheus writer = {.out = out, .lower_case = true, .name = row->name};
     const struct label *first = &labels[row->first], *second = &labels[row->second];
-    const unsigned count = first->values * second->values;
+    const char *first_text = label_text(m, first, series / second->values);
+    const char *second_text = label_text(m, second, series % second->values);
     CHECK(first->key || !second->key);
+    if (!first_text || !second_text) {
+        return;
+    }
 
-    prometheus_family(writer, row->name, types[row->type], row->help);
-    for (unsigned i = 0; i < count && !writer->out->error; i++) {
-        const void *value = (const char *)m + row->at + row->size / count * i;
-        const char *first_text = label_text(m, first, i / second->values);
-        const char *second_text = label_text(m, second, i % second->values);
-        if (!first_text || !second_text) {
-            continue;
+    const char *const label_pairs[] = {first->key, first_text, second->key, second_text, NULL};
+    if (row->type == METRIC_DURATION) {
+        write_durations(&writer, label_pairs, value_of(m, row, series));
+    } else {
+        prometheus_sample(&writer, label_pairs, *(const uint64_t *)value_of(m, row, series));
+    }
+}
+
+/* Unused series have an index too, so an operation that first occurs between two pages shifts nothing. */
+uint32_t metrics_write_page(const struct metrics *m, uint32_t first, struct buf *out) {
+    uint32_t index = 0;
+    CHECK(out->size + SERIES_SIZE_MAX <= out->limit);
+    for (const struct metric *row = rows; row < rows + ROWS; row++) {
+        for (unsigned i = 0; i < count_series(row); i++, index++) {
+            if (index < first) {
+                continue;
+            }
+            if (out->size + SERIES_SIZE_MAX > out->limit) {
+                return index;
+            }
+            if (i == 0) {
+                write_family(out, row);
+            }
+            write_series(out, m, row, i);
         }
-        const char *const label_pairs[] = {first->key, first_text, second->key, second_text, NULL};
-        if (row->type == METRIC_DURATION) {
-            write_durations(writer, label_pairs, value);
-        } else if (!is_brief || row->second != LABEL_RESULT || *(const uint64_t *)value > 0) {
-            prometheus_sample(writer, label_pairs, *(const uint64_t *)value);
+    }
+    return 0;
+}
+
+/* The results that are zero take at most `spare_bytes`. */
+static void write_within(const struct metrics *m, unsigned operations, size_t spare_bytes, struct buf *out) {
+    for (const struct metric *row = rows; row < rows + ROWS; row++) {
+        const unsigned count =
+            row->first == LABEL_OPERATION ? operations * labels[row->second].values : count_series(row);
+        write_family(out, row);
+        for (unsigned i = 0; i < count; i++) {
+            const size_t size_before = out->size;
+            const bool is_optional = row->second == LABEL_RESULT && *(const uint64_t *)value_of(m, row, i) == 0;
+            if (!is_optional) {
+                write_series(out, m, row, i);
+            } else if (spare_bytes >= SAMPLE_SIZE_MAX) {
+                write_series(out, m, row, i);
+                spare_bytes -= out->size - size_before;
+            }
         }
     }
 }
 
-static void write_rows(const struct metrics *m, bool is_brief, struct buf *out) {
-    struct prometheus writer = {.out = out, .lower_case = true};
-    for (size_t i = 0; i < ROWS; i++) {
-        write_row(&writer, m, &rows[i], is_brief);
-    }
-}
-
-/* The results that have never occurred are half of the text. A node that has served most kinds of request must omit
- * them. */
-void metrics_write(const struct metrics *m, struct buf *out) {
-    CHECK(out->size == 0);
-    write_rows(m, false, out);
-    if (out->error == ERR_TOO_LARGE) {
-        buf_clear(out);
-        write_rows(m, true, out);
-    }
+void metrics_write_abridged(const struct metrics *m, unsigned operations, struct buf *out) {
+    CHECK(out->size == 0 && operations <= METRIC_OPERATIONS);
+    write_within(m, operations, 0, out);
+    const size_t spare_bytes = out->limit - out->size;
+    buf_clear(out);
+    write_within(m, operations, spare_bytes, out);
 }
 
 void metrics_add(struct metrics *sum, const struct metrics *m) {

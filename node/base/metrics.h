@@ -44,9 +44,11 @@
     X(GAUGE, relay_buffered_bytes, NONE, NONE, "Bytes queued in this relay for slow receivers.")                     \
     X(GAUGE, protocol_active, NONE, NONE, "Active protocol version of the swarm.")                                   \
     X(GAUGE, protocol_newest, NONE, NONE, "Newest protocol version that this node supports.")                        \
+    X(GAUGE, verdict, NONE, NONE, "The verdict of 'shoal status': 0 ok, 1 degraded, 2 unavailable.")                 \
     X(GAUGE, arcs_led, NONE, NONE, "Arcs that this node leads.")                                                     \
     X(GAUGE, arcs_healthy, NONE, NONE, "Arcs led by this node that have all their replicas.")                        \
-    X(GAUGE, arcs_under_replicated, NONE, NONE, "Arcs led by this node that are missing a replica.")                 \
+    X(GAUGE, arcs_under_replicated, NONE, NONE,                                                                      \
+      "Arcs that lack a replica, each counted by its leader or one replica.")                                        \
     X(COUNTER, raft_elections_begun, NONE, NONE, "Elections started by replicas on this node.")                      \
     X(COUNTER, raft_elections_won, NONE, NONE, "Elections won by replicas on this node.")                            \
     X(COUNTER, raft_commits, NONE, NONE, "Commits of one or more entries in groups led by this node.")               \
@@ -149,8 +151,16 @@ struct metrics {
     const char *operation_names[METRIC_OPERATIONS]; /* NULL: there is no such operation */
 };
 
-/* Appends all metrics in the Prometheus text format. Series that are zero are included. */
-void metrics_write(const struct metrics *m, struct buf *out);
+/*
+ * Appends the Prometheus text from the series with the index `first` on, for as long as `out` has space. Returns the
+ * index of the next page, or 0 after the last. Series that are zero are included, and a histogram is never divided.
+ */
+uint32_t metrics_write_page(const struct metrics *m, uint32_t first, struct buf *out);
+/*
+ * Writes one text for a reader that cannot page. It has only the first `operations` operations, and the results that
+ * have never occurred only as far as `out` has space.
+ */
+void metrics_write_abridged(const struct metrics *m, unsigned operations, struct buf *out);
 /* Aggregates several nodes: adds the counters and histograms of `m` to `sum`, and keeps the maximum of each gauge. */
 void metrics_add(struct metrics *sum, const struct metrics *m);
 

@@ -13,8 +13,6 @@
 #include "node/base/fs_backup.h"
 #include "node/base/s3_config.h"
 
-#define FIRST_REQUEST_OF_0_7 CLIENT_YIELD
-
 static const struct family *const families[] = {&files_family,   &bucket_family, &listing_family, &spaces_family,
                                                 &commit_family,  &swarm_family,  &rescue_family,  &versions_family,
                                                 &access_family,  &backup_family, &gateway_family, &telemetry_family,
@@ -102,20 +100,12 @@ static bool looks_up_credential(const struct client_message *message) {
     return has_prefix(message->u.space.name, WEB_SPACES);
 }
 
-/* Each exported operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX, and a longer text omits the series that are
- * zero. Those of release 0.6.0 leave no space for later operations. */
-static void export_metrics(struct metrics *metrics, enum client_kind kind) {
-    if (kind < FIRST_REQUEST_OF_0_7) {
-        metrics->operation_names[kind] = client_kind_name(kind);
-    }
-}
-
 static void begin(struct channel *channel, const struct operation *op, const struct client_message *message) {
     struct service *s = channel->service;
     const bool displaced = is_displaced(channel, op);
     struct service_request *r = NULL;
     char why[CLIENT_MESSAGE_MAX] = "";
-    export_metrics(s->params.metrics, op->request_kind);
+    s->params.metrics->operation_names[op->request_kind] = client_kind_name(op->request_kind);
     channel->streams = op->input != NULL;
     if (stop_refuses(&s->requests, channel, message)) {
         const struct client_message refusal = multiplex_stop_refusal();
@@ -366,7 +356,7 @@ static void register_operations(struct service_params *p) {
         p->serves_data[kind] = op && !operation_is_operational(op);
         p->metrics->operation_names[kind] = NULL;
         if (p->serves_data[kind]) {
-            export_metrics(p->metrics, kind);
+            p->metrics->operation_names[kind] = client_kind_name(kind);
         }
     }
 }

@@ -9,6 +9,7 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
+#include "node/swarm/health.h"
 
 #define OBSERVER_TIMEOUT_MS 2500 /* includes the time for which the observer waits for the members' facts */
 #define MEMBER_ROW_MAX 448       /* an encoded client_member: three texts, a key, sixteen numbers, and their heads */
@@ -212,6 +213,22 @@ static void status_begin(struct service_request *r, const struct client_message 
     }
 }
 
+/* A client with prefixes may not read the status, but its files are at risk too. */
+static void health_begin(struct service_request *r, const struct client_message *message) {
+    const struct health_summary health = roster_health(r->node->roster);
+    char warning[PHRASE_SIZE] = "";
+    (void)message;
+    if (health.lasted_ms >= HEALTH_LASTING_MS) {
+        phrase_add(warning, "the swarm is %s", verdict_name(health.state));
+        if (rights_have_prefixes(&r->channel->principal->rights)) {
+            phrase_add(warning, "; its operator should run 'shoal status'");
+        } else {
+            phrase_add(warning, ": %s; 'shoal status' gives the remedy", health.problem);
+        }
+    }
+    request_reply(r, &(struct client_message){.kind = CLIENT_RESULT, .u.result.message = client_text_of(warning)});
+}
+
 #define STATUS_OPERATION(kind, text) \
     OPERATION(kind, text, status_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true, .release = request_free_work
 
@@ -219,5 +236,6 @@ static const struct operation operations[] = {
     {STATUS_OPERATION(CLIENT_STATUS, "status")},
     {STATUS_OPERATION(CLIENT_STATUS_DETAILS, "status_details")},
     {STATUS_OPERATION(CLIENT_ARCS, "arcs")},
+    {OPERATION(CLIENT_HEALTH, "health", health_begin, ACCESS_READ, NAMES_NONE), .rule.monitor = true},
 };
 const struct family status_family = {operations, COUNT_OF(operations)};

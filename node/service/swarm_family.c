@@ -35,22 +35,6 @@ static void peers_begin(struct service_request *r, const struct client_message *
     free(rows);
 }
 
-static void metrics_begin(struct service_request *r, const struct client_message *request) {
-    struct client_message m = {.kind = CLIENT_TEXT};
-    struct buf text;
-    (void)request;
-    buf_init(&text, CLIENT_TEXT_MAX);
-    r->node->measure(r->node->ctx);
-    metrics_write(r->node->metrics, &text);
-    if (text.error) {
-        request_refuse(r, text.error, err_text(text.error));
-    } else {
-        m.u.text = (struct client_text){.bytes = (const char *)text.bytes, .size = text.size};
-        request_reply(r, &m);
-    }
-    buf_release(&text);
-}
-
 static void scrub_begin(struct service_request *r, const struct client_message *message) {
     int rc = chunks_scrub(r->node->chunks, message->u.scrub.now, message->u.scrub.rate_bytes);
     if (rc) {
@@ -169,7 +153,6 @@ static const struct operation operations[] = {
     {OPERATION(CLIENT_VOUCH, "vouch", vouch_begin, ACCESS_ADMIN, NAMES_SWARM)},
     {OPERATION(CLIENT_PEERS, "peers", peers_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
     {OPERATION(CLIENT_PEER_PATHS, "peers", peers_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
-    {OPERATION(CLIENT_METRICS, "metrics", metrics_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
     {OPERATION(CLIENT_SCRUB, "scrub", scrub_begin, ACCESS_ADMIN, NAMES_SWARM)},
     {OPERATION(CLIENT_INVITE, "invite", invite_begin, ACCESS_ADMIN, NAMES_SWARM), .audit = "create a node ticket"},
     {OPERATION(CLIENT_TICKETS, "invite", tickets_begin, ACCESS_ADMIN, NAMES_SWARM), NO_AUDIT},

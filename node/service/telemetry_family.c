@@ -11,8 +11,10 @@
 #include "node/chunks/chunks.h"
 #include "node/service/operation_internal.h"
 #include "node/swarm/client_records.h"
+#include "node/swarm/health.h"
 
 #define TELEMETRY_TIMEOUT_MS 3000
+#define UNPAGED_OPERATIONS CLIENT_YIELD /* Those of release 0.6.0 fill one response. */
 
 _Static_assert(TELEMETRY_LATENCY_BUCKETS == DURATIONS_BUCKETS && TELEMETRY_EVENTS_MAX >= LOG_HISTORY &&
                    TELEMETRY_MESSAGE_MAX >= LOG_MESSAGE_SIZE,
@@ -23,7 +25,7 @@ _Static_assert(TELEMETRY_LATENCY_BUCKETS == DURATIONS_BUCKETS && TELEMETRY_EVENT
 /* Monitoring must not show up as load, and a watch lasts as long as its client wants. */
 static bool is_workload(const struct service_params *node, enum client_kind kind) {
     return node->serves_data[kind] && !multiplex_is_watch(kind) && kind != CLIENT_SPACE_CHANGES &&
-           kind != CLIENT_WHOAMI && kind != CLIENT_ATTEST;
+           kind != CLIENT_WHOAMI && kind != CLIENT_ATTEST && kind != CLIENT_HEALTH;
 }
 
 /* A missing name or a failed condition is a result, not a failure of the swarm. */
@@ -74,14 +76,40 @@ static void encode_activity(const struct service_params *node, const struct clie
     client_encode_rows(&reply, rows, count, out);
 }
 
-static void encode_metrics(const struct service_params *node, struct buf *out) {
+/* The response points into `text`, which the caller checks for an error and releases. */
+static struct client_message describe_metrics(const struct service_params *node, uint32_t series, struct buf *text) {
+    buf_init(text, CLIENT_TEXT_MAX);
+    node->measure(node->ctx);
+    roster_measure_health(node->roster, node->metrics);
+    if (series == CLIENT_METRICS_UNPAGED) {
+        metrics_write_abridged(node->metrics, UNPAGED_OPERATIONS, text);
+        return (struct client_message){.kind = CLIENT_TEXT, .u.text = {(const char *)text->bytes, text->size}};
+    }
+    const uint32_t next = metrics_write_page(node->metrics, series - CLIENT_METRICS_FIRST, text);
+    return (struct client_message){.kind = CLIENT_METRICS_PAGE,
+                                   .u.metrics_page = {.text = {(const char *)text->bytes, text->size},
+                                                      .next = next == 0 ? 0 : next + CLIENT_METRICS_FIRST,
+                                                      .node = roster_self(node->roster),
+                                                      .started_ms = node->started_ms}};
+}
+
+static void metrics_begin(struct service_request *r, const struct client_message *message) {
     struct buf text;
-    buf_init(&text, CLIENT_TEXT_MAX);
-    metrics_write(node->metrics, &text);
+    const struct client_message response = describe_metrics(r->node, message->u.telemetry.series, &text);
+    if (text.error) {
+        request_refuse(r, text.error, err_text(text.error));
+    } else {
+        request_reply(r, &response);
+    }
+    buf_release(&text);
+}
+
+static void encode_metrics(const struct service_params *node, const struct client_message *message, struct buf *out) {
+    struct buf text;
+    const struct client_message response = describe_metrics(node, message->u.telemetry.series, &text);
     out->error = text.error;
     if (!text.error) {
-        client_encode(&(struct client_message){.kind = CLIENT_TEXT, .u.text = {(const char *)text.bytes, text.size}},
-                      out);
+        client_encode(&response, out);
     }
     buf_release(&text);
 }
@@ -124,11 +152,11 @@ void service_serve_telemetry(const struct service_params *node, struct peers_cal
     }
 
     buf_init(&out, PEER_RELAYED_MAX);
-    node->measure(node->ctx);
     if (m.kind == CLIENT_ACTIVITY) {
+        node->measure(node->ctx);
         encode_activity(node, &m, &out);
     } else {
-        encode_metrics(node, &out);
+        encode_metrics(node, &m, &out);
     }
     peers_reply(call, out.error, out.bytes, out.error ? 0 : out.size);
     buf_release(&out);
@@ -155,6 +183,10 @@ done:
     free(rows);
 }
 
+static bool is_response_to(enum client_kind request, enum client_kind kind) {
+    return kind == client_response_kind(request) || (request == CLIENT_NODE_METRICS && kind == CLIENT_METRICS_PAGE);
+}
+
 static void member_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct service_request *r = ctx;
     const bool is_admin = r->channel && r->channel->principal->rights.access == ACCESS_ADMIN;
@@ -166,7 +198,7 @@ static void member_responded(void *ctx, int status, const uint8_t *body, size_t 
     if (rc == 0) {
         rc = telemetry_decode_frame(body, size, &m, &rows);
     }
-    if (rc != 0 || m.kind != client_response_kind(r->operation->request_kind)) {
+    if (rc != 0 || !is_response_to(r->operation->request_kind, m.kind)) {
         /* Not an error that makes the client fail over, because this node works. */
         request_refuse(r, ERR_REFUSED, "the member did not respond; see 'shoal status'");
         return;
@@ -203,8 +235,12 @@ static void forward_begin(struct service_request *r, const struct client_message
         }
     }
 
+    struct client_message forwarded = *message;
+    if (!is_self) {
+        forwarded.u.telemetry.series = CLIENT_METRICS_UNPAGED;
+    }
     buf_init(&frame, PEER_BODY_MAX);
-    client_encode(message, &frame);
+    client_encode(&forwarded, &frame);
     (void)peers_request(r->node->peers, member->node, message->kind == CLIENT_ACTIVITY ? LANE_CONTROL : LANE_BULK,
                         OP_TELEMETRY, &frame, TELEMETRY_TIMEOUT_MS, member_responded, r);
     buf_release(&frame);
@@ -213,6 +249,7 @@ static void forward_begin(struct service_request *r, const struct client_message
 static const struct operation operations[] = {
     /* Not for monitors, because events can name files and clients. */
     {OPERATION(CLIENT_ACTIVITY, "activity", forward_begin, ACCESS_READ, NAMES_SWARM)},
+    {OPERATION(CLIENT_METRICS, "metrics", metrics_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
     {OPERATION(CLIENT_NODE_METRICS, "metrics", forward_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
     {OPERATION(CLIENT_LOST, "lost", forward_begin, ACCESS_READ, NAMES_SWARM)},
 };

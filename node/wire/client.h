@@ -38,6 +38,8 @@
 #define CLIENT_BANDWIDTH_MIN ((uint64_t)64 * 1024)
 #define CLIENT_MESSAGE_MAX 512
 #define CLIENT_TEXT_MAX (256 * 1024)
+#define CLIENT_METRICS_UNPAGED 0 /* the `series` of a request for one TEXT, which omits some */
+#define CLIENT_METRICS_FIRST 1
 #define CLIENT_LIST_MAX 500
 #define CLIENT_ABANDON_MAX 128 /* members that one rescue gives up */
 #define CLIENT_FIELDS_MAX 32   /* of a message */
@@ -72,7 +74,8 @@
     X(TICKETS_REPLY, NOTHING, "over: the ticket can no longer be used", FIELDS(list), ROWS(ticket, CLIENT_LIST_MAX))   \
     X(REVOKE, RESULT, "", FIELDS(revoke))                                                                              \
     X(SCRUB, RESULT, "rate: 0 is automatic, 2^64-1 is unchanged; STATUS_REPLY shows the progress", FIELDS(scrub))      \
-    X(METRICS, TEXT, "the node's metrics in the Prometheus text format", NO_FIELDS)                                    \
+    X(METRICS, TEXT, "the node's metrics in the Prometheus text format; series: 1 requests pages", FIELDS(metrics),    \
+      .later = 1)                                                                                                      \
     X(PEERS, PEERS_REPLY, "one page; continue with its last node as `after`", FIELDS(peers))                           \
     X(PEERS_REPLY, NOTHING, "the node's addresses for the other members, and the state of each connection",            \
       FIELDS(list), ROWS(peer, CLIENT_LIST_MAX))                                                                       \
@@ -164,7 +167,7 @@
     X(ACTIVITY, ACTIVITY_REPLY, "the counters of any member, and its events since an earlier response",                \
       FIELDS(activity))                                                                                                \
     X(ACTIVITY_REPLY, NOTHING, "", FIELDS(activity_reply), ROWS(activity_event, TELEMETRY_EVENTS_MAX))                 \
-    X(NODE_METRICS, TEXT, "as METRICS, for any member", FIELDS(node_metrics))                                          \
+    X(NODE_METRICS, TEXT, "as METRICS, for any member", FIELDS(node_metrics), .later = 1)                              \
     X(BUCKET_STORAGE, BUCKET_STORAGE_REPLY, "reads the storage policy of a bucket", FIELDS(bucket_storage))            \
     X(BUCKET_STORAGE_REPLY, NOTHING, "class: 0 replicated, 1 coded; compression: 0 none, 1 zstd",                      \
       FIELDS(storage_reply))                                                                                           \
@@ -232,7 +235,10 @@
     X(CHUNK_USED, RESULT, "NOT_FOUND unless a version references the chunk", FIELDS(chunk_used))                       \
     X(CHUNK_FIND, CHUNK_FOUND, "reads a chunk, even without a reference; DATA holds `shards` further shards",          \
       FIELDS(chunk_find))                                                                                              \
-    X(CHUNK_FOUND, NOTHING, "the chunk with its header", FIELDS(chunk_found))
+    X(CHUNK_FOUND, NOTHING, "the chunk with its header", FIELDS(chunk_found))                                          \
+    X(METRICS_PAGE, NOTHING,                                                                                           \
+      "also answers METRICS and NODE_METRICS; continue with `next` as `series`, unless it is 0", FIELDS(metrics_page)) \
+    X(HEALTH, RESULT, "the node responds at once, with a warning if the swarm has a lasting problem", NO_FIELDS)
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -562,7 +568,14 @@ struct client_message {
             uint32_t node;
             uint64_t started_ms, after_event; /* ACTIVITY: of the previous response */
             struct lost_cursor after;         /* LOST */
-        } telemetry;                          /* ACTIVITY, NODE_METRICS, LOST */
+            uint32_t series;                  /* METRICS, NODE_METRICS */
+        } telemetry;                          /* ACTIVITY, METRICS, NODE_METRICS, LOST */
+        struct client_metrics_page {
+            struct client_text text; /* at most CLIENT_TEXT_MAX */
+            uint32_t next;
+            uint32_t node;
+            uint64_t started_ms;
+        } metrics_page;
         struct activity activity;
         struct {
             int status; /* not 0: the connection ends, and `message` gives the reason */

@@ -482,7 +482,12 @@ static const struct field activity_fields[] = {F_UINT(message, u.telemetry.node)
                                                F_UINT(message, u.telemetry.started_ms),
                                                F_UINT(message, u.telemetry.after_event)};
 static const struct field activity_reply_fields[] = {F_STRUCT(message, u.activity, activity_schema)};
-static const struct field node_metrics_fields[] = {F_UINT(message, u.telemetry.node)};
+static const struct field metrics_fields[] = {F_UINT(message, u.telemetry.series)};
+static const struct field node_metrics_fields[] = {F_UINT(message, u.telemetry.node),
+                                                   F_UINT(message, u.telemetry.series)};
+static const struct field metrics_page_fields[] = {
+    F_TEXT(message, u.metrics_page.text, CLIENT_TEXT_MAX), F_UINT(message, u.metrics_page.next),
+    F_UINT(message, u.metrics_page.node), F_UINT(message, u.metrics_page.started_ms)};
 static const struct field lost_fields[] = {F_UINT(message, u.telemetry.node),
                                            F_FIXED(message, u.telemetry.after.digest),
                                            F_FIXED(message, u.telemetry.after.version)};

@@ -18,6 +18,10 @@ struct client_op *client_status(struct client *client, struct client_op *parent,
 /* Valid once the operation has succeeded, until it is freed. */
 const struct client_status *client_status_result(const struct client_op *op);
 
+/* `kind` is CLIENT_METRICS, or CLIENT_NODE_METRICS with a node. The text is valid as the result of a status is. */
+struct client_op *client_metrics(struct client *client, struct client_op *parent, enum client_kind kind, uint32_t node);
+const char *client_metrics_text(const struct client_op *op);
+
 /* The node's connections to the other members. A node of an older release reports no paths. */
 struct client_op *client_peers(struct client *client, struct client_op *parent);
 int client_peers_next(struct client_op *op, struct client_peer *out);

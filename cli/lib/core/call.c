@@ -101,7 +101,8 @@ static bool is_unknown_to_node(const struct client_call *call) {
     if (call->op.client->has_seen_protocol_10 || is_of_file_system(call)) {
         return false;
     }
-    return call->opened && call->kind >= CLIENT_HELLO && call->channel.plain;
+    const bool is_later = call->kind >= CLIENT_HELLO || call->params.optional;
+    return call->opened && is_later && call->channel.plain;
 }
 
 /* Whether an earlier attempt may still be applied, although its retry was refused with this status. A group records its

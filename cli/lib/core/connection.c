@@ -204,6 +204,9 @@ static bool may_follow(const struct client_channel *channel, enum client_kind ki
     if (channel->request == CLIENT_KEYS && kind == CLIENT_SPACE_PAGE) {
         return true;
     }
+    if (kind == CLIENT_METRICS_PAGE) {
+        return channel->request == CLIENT_METRICS || channel->request == CLIENT_NODE_METRICS;
+    }
     return kind == first || kind == CLIENT_RESULT;
 }
 

@@ -17,7 +17,7 @@ static char *text_of(const struct metrics *m) {
     uint8_t *text;
     size_t size;
     buf_init(&b, TEXT_MAX);
-    metrics_write(m, &b);
+    metrics_write_abridged(m, METRIC_OPERATIONS, &b);
     buf_append(&b, "", 1);
     assert_int_equal(b.error, 0);
     buf_detach(&b, &text, &size);
@@ -121,8 +121,40 @@ TEST(the_text_fits_after_every_kind_of_request) {
     char *text = text_of(m);
     has_line(text, "shoal_operations_total{operation=\"space_compact\",result=\"invalid\"} 1000000000");
     has_line(text, "shoal_operations_waiting 0");
+    has_line(text, "shoal_operations_total{operation=\"space_compact\",result=\"timeout\"} 0");
     free(text);
     free(m);
+}
+
+TEST(pages_of_any_size_add_up_to_the_whole_text) {
+    static struct metrics m;
+    struct buf whole, page;
+    (void)state;
+    for (unsigned i = 0; i < METRIC_OPERATIONS; i++) {
+        m.operation_names[i] = "bucket_storage_set";
+        m.operation_duration[i].buckets[0] = UINT64_MAX;
+    }
+    buf_init(&whole, 8 * (size_t)TEXT_MAX);
+    metrics_write_abridged(&m, METRIC_OPERATIONS, &whole);
+
+    for (size_t size = 8192; size <= (size_t)TEXT_MAX; size *= 2) {
+        size_t at = 0;
+        uint32_t next = 0;
+        buf_init(&page, size);
+        do {
+            next = metrics_write_page(&m, next, &page);
+            assert_int_equal(page.error, 0);
+            assert_in_range(page.size, 1, whole.size - at);
+            assert_memory_equal(page.bytes, whole.bytes + at, page.size);
+            at += page.size;
+            buf_clear(&page);
+        } while (next != 0);
+        assert_int_equal(at, whole.size);
+        assert_int_equal(metrics_write_page(&m, UINT32_MAX, &page), 0);
+        assert_int_equal(page.size, 0);
+        buf_release(&page);
+    }
+    buf_release(&whole);
 }
 
 TEST(label_values_are_escaped) {

@@ -25,6 +25,7 @@ static const struct row {
     [CLIENT_HELLO] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_LOGOUT] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_WHOAMI] = {ANY_NAMES, ACCESS_READ, {0}},
+    [CLIENT_HEALTH] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_STOP_WATCH] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_ATTEST] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_GET] = {NAMED, ACCESS_READ, {FIELD(get.name)}},
@@ -183,7 +184,7 @@ TEST(a_monitor_gets_no_names_and_changes_nothing) {
     static const bool allowed[CLIENT_KINDS] = {
         [CLIENT_HELLO] = true,      [CLIENT_LOGOUT] = true,  [CLIENT_WHOAMI] = true,         [CLIENT_ATTEST] = true,
         [CLIENT_STATUS] = true,     [CLIENT_ARCS] = true,    [CLIENT_STATUS_DETAILS] = true, [CLIENT_PEERS] = true,
-        [CLIENT_PEER_PATHS] = true, [CLIENT_METRICS] = true, [CLIENT_NODE_METRICS] = true};
+        [CLIENT_PEER_PATHS] = true, [CLIENT_METRICS] = true, [CLIENT_NODE_METRICS] = true,   [CLIENT_HEALTH] = true};
     (void)state;
     assert_true(access_rights_valid(&monitor));
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {

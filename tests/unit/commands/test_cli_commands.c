@@ -365,6 +365,24 @@ TEST(metrics_prints_the_response, set_up, tear_down) {
     assert_string_equal(f->out, text);
 }
 
+static void respond_metrics(struct fixture *f, const char *text, uint32_t next, uint64_t started_ms) {
+    receive(f, CLIENT_METRICS);
+    respond(f, &(const struct client_message){.kind = CLIENT_METRICS_PAGE,
+                                              .u.metrics_page = {client_text_of(text), next, 1, started_ms}});
+}
+
+TEST(metrics_joins_only_the_pages_of_one_process, set_up, tear_down) {
+    struct fixture *f = *state;
+    START(f, &command_metrics);
+    accept_command(f);
+    respond_metrics(f, "a 7\n", 2, 100);
+    respond_metrics(f, "b 0\n", 0, 200);
+    respond_metrics(f, "a 1\n", 2, 200);
+    respond_metrics(f, "b 2\n", 0, 200);
+    assert_int_equal(finish(f), CLI_DONE);
+    assert_string_equal(f->out, "a 1\nb 2\n");
+}
+
 static void respond_peers(struct fixture *f, enum client_kind kind) {
     const struct client_peer rows[] = {
         {.node = 2,
