@@ -14,6 +14,7 @@
 #include "cli/backup/place.h"
 #include "cli/backup/save.h"
 #include "cli/term/format.h"
+#include "cli/term/health_warning.h"
 #include "cli/term/json.h"
 #include "cli/term/local_args.h"
 #include "cli/term/losses.h"
@@ -282,6 +283,7 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
         return rc;
     }
 
+    struct shoal_op *health = shoal_health_check(b->shoal);
     catalog_init(&b->previous, &b->archive);
     catalog_init(&b->catalog, &b->archive);
     catalog_init(&b->rules, &b->archive);
@@ -301,6 +303,7 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
                   "copies of a lost one");
     }
 
+    health_warning_finish(health, NULL, &(bool){false});
     shoal_close(b->shoal);
     catalog_clear(&b->previous);
     catalog_clear(&b->catalog);

@@ -164,6 +164,7 @@ static int sync_run(struct cli_args *args) {
     int exit_code;
     tree_options_init(&c.tree, args, PLAN_STORE);
     c.tree.plan.skip_unchanged = true;
+    c.tree.health.is_checked = true;
     if (sync_read_options(args, &c) == CLI_STOP) {
         exit_code = args->exit;
     } else if (c.has_folders) {

@@ -33,6 +33,10 @@ struct tree_options {
     struct tree_bucket bucket;
     struct tree_hooks hooks;
     _Atomic bool has_warned_of_database;
+    struct {
+        bool is_checked;
+        bool has_warned_of_source, has_warned_of_target;
+    } health;                 /* of the swarms; see health_warning.h */
     uint32_t reported_losses; /* see volume_losses */
     struct metadata_policy policy;
     bool dry_run, verbose, quiet, json, one_file_system;

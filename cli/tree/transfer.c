@@ -18,7 +18,9 @@
 #include "cli/tree/secret_file.h"
 #include "cli/tree/timed_listing.h"
 #include "cli/tree/upload.h"
+#include "cli/term/health_warning.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
@@ -47,7 +49,10 @@ void transfer_init(struct transfer *t, struct tree_options *options, const struc
     t->progress.enabled &= !options->quiet && !source->is_scratch && !target->is_scratch;
 }
 
-static void release_side(struct tree_side *side) {
+static void release_side(struct tree_side *side, bool *has_warned) {
+    if (side->health) {
+        health_warning_finish(side->health, side->tree->swarm->swarm, has_warned);
+    }
     if (side->shoal != side->tree->shoal) {
         cli_disconnect(side->tree->swarm, side->shoal);
     }
@@ -57,8 +62,8 @@ static void release_side(struct tree_side *side) {
 }
 
 void transfer_release(struct transfer *t) {
-    release_side(&t->source_side);
-    release_side(&t->target_side);
+    release_side(&t->source_side, &t->options->health.has_warned_of_source);
+    release_side(&t->target_side, &t->options->health.has_warned_of_target);
     plan_release(&t->plan);
     entries_release(&t->source);
     entries_release(&t->destination);
@@ -68,7 +73,13 @@ int transfer_connect(struct tree_side *side) {
     if (side->shoal) {
         return CLI_DONE;
     }
-    return cli_connect(side->tree->swarm, NULL, side->transfer->interrupt_fd, &side->shoal);
+    const struct transfer *t = side->transfer;
+    TRY(cli_connect(side->tree->swarm, NULL, t->interrupt_fd, &side->shoal));
+    const bool shares_swarm = side == &t->target_side && side->tree->swarm == t->source_side.tree->swarm;
+    if (t->options->health.is_checked && !shares_swarm) {
+        side->health = shoal_health_check(side->shoal);
+    }
+    return CLI_DONE;
 }
 
 const char *transfer_stage_name(const struct transfer *t, const struct tree_entry *staged,

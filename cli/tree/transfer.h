@@ -21,9 +21,10 @@
 struct tree_side {
     struct transfer *transfer;
     const struct tree *tree;
-    struct shoal *shoal; /* of a folder, after transfer_connect */
-    bool is_restricted;  /* the client's rights hide a part of that folder; known only for a partial run */
-    int root;            /* of a directory, or -1 */
+    struct shoal *shoal;     /* of a folder, after transfer_connect */
+    struct shoal_op *health; /* a shoal_health_check, or NULL */
+    bool is_restricted;      /* the client's rights hide a part of that folder; known only for a partial run */
+    int root;                /* of a directory, or -1 */
     struct node_guard guard;
 };
 

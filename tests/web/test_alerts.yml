@@ -5,7 +5,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="shoal"}', values: 1x60}
-      - {series: shoal_swarm_health, values: 0 1 1 0x6 1x50}
+      - {series: shoal_swarm_health, values: 0 1 1 0x57}
       - {series: 'shoal_node_up{node="2"}', values: 1 0 0 1x6 0x50}
       - {series: 'shoal_node_maintenance{node="2"}', values: 0x9 1x50}
       - {series: 'shoal_operations_total{node="1",operation="get",result="not_found"}', values: 0+100x60}
@@ -15,6 +15,21 @@ tests:
       - {series: 'shoal_disk_free_bytes{node="1"}', values: 20x60}
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 60m, exp_samples: []}
+
+  - name: a degraded swarm raises the alert during maintenance, and if only its nodes report it
+    interval: 1m
+    input_series:
+      - {series: 'shoal_swarm_health{instance="a"}', values: 1x20}
+      - {series: 'shoal_verdict{instance="a",node="1"}', values: 1x20}
+      - {series: 'shoal_node_maintenance{instance="a",node="2"}', values: 1x20}
+      - {series: 'shoal_swarm_health{instance="b"}', values: 0x20}
+      - {series: 'shoal_verdict{instance="b",node="1"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ShoalDegraded",instance="a"}', value: 1}
+          - {labels: '{alertname="ShoalDegraded",instance="b"}', value: 1}
 
   - name: each fault raises its alert, and names its node
     interval: 1m

@@ -24,9 +24,10 @@ groups:
         annotations:
           summary: Some files have lost a chunk. List them with shoal lost, and store them again or restore them from a backup.
 
-      # The verdict is degraded for some seconds after each restart, and throughout announced maintenance.
+      # The verdict is degraded for some seconds after each restart. Maintenance alone leaves it ok.
+      # Only the nodes' own verdict includes lost S3 rules.
       - alert: ShoalDegraded
-        expr: shoal_swarm_health >= 1 unless on (job, instance) shoal_node_maintenance == 1
+        expr: shoal_swarm_health >= 1 or max without (node) (shoal_verdict) >= 1
         for: 15m
         labels: {severity: warning}
         annotations:
