@@ -82,6 +82,14 @@ int span_blame(struct span_store *s, uint32_t number, int rc) {
     return rc;
 }
 
+/* Corruption before the first row makes the whole file unreadable. */
+static int blame_tables(struct span_store *s, uint32_t number, int rc) {
+    if (span_blame(s, number, rc) == ERR_CORRUPT) {
+        atomic_store(&s->tables_failed, true);
+    }
+    return rc;
+}
+
 /* ---- opening and closing ---- */
 
 static void lock(struct span_store *s) {
@@ -163,7 +171,7 @@ static int open_file(struct span_store *s, struct span_file *f, enum span_access
     f->store = store;
     f->access = rc == 0 ? access : SPAN_CLOSED;
     CHECK(pthread_cond_broadcast(&s->changed) == 0);
-    return span_blame(s, f->number, rc);
+    return blame_tables(s, f->number, rc);
 }
 
 struct span_counts store_span_counts(const struct store *base) {
@@ -401,7 +409,7 @@ int span_visit_begin(struct span_store *s, uint32_t number, bool write, struct s
     if (rc != 0) {
         span_visit_end(s, out);
     }
-    return span_blame(s, number, rc);
+    return blame_tables(s, number, rc);
 }
 
 int span_visit_commit(struct span_store *s, struct span_visit *visit) {

@@ -91,6 +91,7 @@ struct span_store {
     _Atomic enum span_layout allowed;
     struct store *_Atomic index; /* NULL: none yet, so no file is indexed */
     atomic_bool index_failed;
+    atomic_bool tables_failed; /* a file has a corrupt list of tables, which only the next start can repair */
     atomic_bool file_lost;
     _Atomic uint32_t blamed; /* the last file that returned an error; SPAN_INDEX: none */
     _Atomic uint64_t moves;  /* commits that put chunks into one file and deleted some in another */

@@ -414,7 +414,7 @@ int store_span_maintain(struct store *base, uint64_t step_bytes) {
     if (s->options.read_only) {
         return 0;
     }
-    if (atomic_load(&s->index_failed)) {
+    if (atomic_load(&s->index_failed) || atomic_load(&s->tables_failed)) {
         return ERR_CORRUPT;
     }
 

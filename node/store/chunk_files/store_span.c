@@ -236,18 +236,6 @@ static void report_loss(const struct span_store *s, uint32_t number, const char 
     store_report_lost(report, TABLE_CHUNKS, none, none);
 }
 
-/* The page check accepts any name of a table. A file that lacks one opens only for a writer, which creates it. */
-static int restore_tables(struct span_store *s, struct span_file *f, struct store_report *report) {
-    int rc = span_file_remeasure(s, f);
-    if (rc != ERR_IO) {
-        return rc;
-    }
-    report_loss(s, f->number, "a table is missing, and was replaced by an empty one", report);
-    TRY(span_file_acquire(s, f->number, SPAN_WRITABLE, &f));
-    span_file_release(s, f);
-    return 0;
-}
-
 /* A repaired or restored file may have other chunks than the index lists. It stays suspect until that is recorded. */
 static int check_and_repair(struct span_store *s, struct span_file *f, const struct store_options *options,
                             struct store_report *report) {
@@ -258,7 +246,7 @@ static int check_and_repair(struct span_store *s, struct span_file *f, const str
         return 0;
     }
 
-    TRY(restore_tables(s, f, report));
+    TRY(span_file_remeasure(s, f));
     if (f->indexed) {
         span_file_set_indexed(s, f, false);
         int rc = span_index_begin_epoch(s);

@@ -10,6 +10,7 @@
 #define TREE_NUMBERS 0x08 /* keys are native integers */
 #define NO_PAGE UINT64_MAX
 #define DEPTH_MAX 32
+#define ROOTS_MAX 32
 #define PAGE_MIN 512
 #define PAGE_MAX 65536
 
@@ -26,9 +27,11 @@ struct page_walk {
     uint64_t file_bytes;
     uint32_t page_size;
     uint64_t last_page;
-    uint8_t *used;    /* bitmap of the pages claimed so far */
-    uint8_t *kept;    /* bitmap of pages that a run's header includes but its value does not need */
-    struct buf heads; /* struct page_head: replacements for corrupt overflow headers */
+    uint8_t *used;             /* bitmap of the pages claimed so far */
+    uint8_t *kept;             /* bitmap of pages that a run's header includes but its value does not need */
+    struct buf heads;          /* struct page_head: replacements for corrupt overflow headers */
+    uint64_t roots[ROOTS_MAX]; /* of the tables visited so far */
+    size_t root_count;
     uint64_t faults;
     bool given_up;
     bool lacks_counts;            /* of the main tree and the free list, which only a meta page has */

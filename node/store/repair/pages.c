@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
@@ -283,6 +284,18 @@ bool pages_leaf_is_intact(const uint8_t *page, uint64_t number, uint32_t page_si
 
 /* ---- trees ------------------------------------------------------------------------------------------------------- */
 
+bool pages_head_is_valid(const struct tree_head *head, uint16_t flags) {
+    return head->flags == flags && head->depth <= DEPTH_MAX && (head->root == NO_PAGE) == (head->depth == 0);
+}
+
+bool pages_is_root_of(const struct tree_head *head, const struct page_head *root) {
+    const uint64_t children_by_depth[] = {0, head->entries, head->leaves, head->branches - 1};
+    if (root->number != head->root || root->kind != (head->depth == 1 ? KIND_LEAF : KIND_BRANCH)) {
+        return false;
+    }
+    return head->depth >= COUNT_OF(children_by_depth) || node_count(root) == children_by_depth[head->depth];
+}
+
 /*
  * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
  * the page has no other use. An unreadable page is not rewritten here, because a later read may succeed (I23).
@@ -348,6 +361,15 @@ static bool check_overflow_run(struct page_tree *t, uint64_t leaf, const struct 
     return true;
 }
 
+/* A table whose root is a free page may be an older version of itself, with as many rows. */
+static void doubt_root(struct page_walk *w, uint64_t free_page) {
+    for (size_t i = 0; i < w->root_count; i++) {
+        if (w->roots[i] == free_page) {
+            report_lost(&(const struct page_tree){.walk = w}, all_keys);
+        }
+    }
+}
+
 /* Checks a free list record: a count, followed by page numbers. */
 static void check_free_list(struct page_tree *t, uint64_t leaf, const uint8_t *data, size_t size) {
     struct page_walk *w = t->walk;
@@ -360,7 +382,7 @@ static void check_free_list(struct page_tree *t, uint64_t leaf, const uint8_t *d
         uint64_t page = u64_at(data + i * sizeof(uint64_t));
         if (!claim(w, page, 1) || is_marked(w->kept, page)) {
             report_page_fault(w, leaf, "the free page list contains a page that is in use");
-            return;
+            doubt_root(w, page);
         }
     }
 }
@@ -439,6 +461,9 @@ static void check_table(struct page_tree *t, uint64_t leaf, const struct page_no
         return;
     }
     memcpy(&head, node->data, sizeof(head));
+    if (t->walk->root_count < ROOTS_MAX) {
+        t->walk->roots[t->walk->root_count++] = head.root;
+    }
     if (visit && visit->table) {
         visit->table(visit->ctx, node->key, head.entries);
     }
@@ -494,6 +519,9 @@ static void check_nodes(struct page_tree *t, const uint8_t *page, uint64_t numbe
                         struct key_range bounds) {
     const struct page_head h = head_of(page);
     bool leaf = depth == t->head.depth;
+    if (depth == 1 && t->name.size > 0 && !pages_is_root_of(&t->head, &h)) {
+        report_page_fault(t->walk, number, "the root of a table does not match its header");
+    }
     if (leaf) {
         t->leaves++;
     } else {
@@ -567,9 +595,7 @@ void page_walk_tree(struct page_walk *w, const struct tree_head *head, const str
         t.partial = w->lacks_counts;
     }
 
-    const bool has_valid_flags = head->flags == (is_free ? TREE_NUMBERS : 0);
-    const bool has_valid_depth = head->depth <= DEPTH_MAX && (head->root == NO_PAGE) == (head->depth == 0);
-    if (!has_valid_flags || !has_valid_depth) {
+    if (!pages_head_is_valid(head, is_free ? TREE_NUMBERS : 0)) {
         report_fault(w, 0, "a table header is invalid");
         report_lost(&t, all_keys);
         return;
@@ -580,7 +606,7 @@ void page_walk_tree(struct page_walk *w, const struct tree_head *head, const str
     }
 
     bool counted = t.branches == head->branches && t.leaves == head->leaves && t.entries == head->entries;
-    bool whole = !w->range && !t.partial && w->error == 0 && w->faults == faults_before;
+    bool whole = !t.partial && w->error == 0 && w->faults == faults_before;
     if (whole && (!counted || t.overflows != head->overflows)) {
         report_fault(w, 0, "the page or row counts of a table do not match its header");
         if (!counted) {
@@ -938,7 +964,9 @@ int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *
     const struct pages_visit visit = {.ctx = ctx, .row = row};
     const struct pages_options options = {.visit = &visit};
     CHECK(range->table && row);
-    return check_file(&(struct page_walk){.file = file, .options = &options, .range = range});
+    struct page_walk w = {.file = file, .options = &options, .range = range};
+    TRY(check_file(&w));
+    return w.root_count > 0 ? 0 : ERR_CORRUPT;
 }
 
 /* One corrupt version number does not count, so both meta pages must have the same one. */

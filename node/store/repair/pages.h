@@ -24,8 +24,8 @@ struct pages_range {
 /* A result other than 0 ends the scan. */
 typedef int pages_row_cb(void *ctx, const struct pages_row *row);
 
-/* Calls `row` for each row of the range, in key order, and reads only the pages that lead to these rows. A table that
- * does not exist is empty. The scan continues after a corrupt page and then returns ERR_CORRUPT. Other results: the
+/* Calls `row` for each row of the range, in key order, and reads only the pages that lead to these rows. The scan
+ * continues after a corrupt page and then returns ERR_CORRUPT, as it does for a missing table. Other results: the
  * callback's, ERR_NOT_FOUND (no such file), ERR_IO, ERR_NOMEM. Any thread may call it, and so may the callback. */
 int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *row, void *ctx);
 

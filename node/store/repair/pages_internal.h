@@ -88,6 +88,10 @@ int pages_check(const char *file, const struct pages_options *options, struct st
 /* Checks the header, the layout and the order of the keys of one leaf of a table. */
 bool pages_leaf_is_intact(const uint8_t *page, uint64_t number, uint32_t page_size);
 
+/* These check the header of a tree: by itself, and against the header of the page that it names. */
+bool pages_head_is_valid(const struct tree_head *head, uint16_t flags);
+bool pages_is_root_of(const struct tree_head *head, const struct page_head *root);
+
 /* The position of a check in slices. All zeros is the start. */
 struct pages_position {
     uint8_t table[TXN_KEY_MAX], key[TXN_KEY_MAX];

@@ -14,14 +14,12 @@
 #include "node/store/format.h"
 #include "node/store/tables/heap_internal.h"
 #include "node/store/tables/lmdb_env_internal.h"
+#include "node/store/tables/table_list_internal.h"
 #include "node/store/store_impl.h"
 
 #define COMMIT_BYTES ((uint64_t)16 << 20)
 #define VALUE_BYTES_MAX ((size_t)2 * TXN_VALUE_MAX)
 #define BLOCK_BYTES 4096 /* the unit in which reads fail */
-
-/* The trees of a file: first those of enum txn_table. The opening recounts the heap's usage, so that is not copied. */
-enum { TREE_SEGMENTS = TABLE_COUNT, TREE_FORMAT, TREE_COUNT };
 
 struct salvage_copy {
     int fd;
@@ -32,7 +30,10 @@ struct salvage_copy {
     int status; /* of the last row */
     bool has_rows;
     bool lacks_counts; /* a meta page or the list of tables is corrupt */
-    uint64_t expected[TREE_COUNT], intact[TREE_COUNT];
+    uint32_t listed;   /* one bit for each tree that has a header */
+    unsigned unknown_names;
+    uint64_t expected[TREE_COUNT + 1]; /* the last is for an unknown name */
+    uint64_t intact[TREE_COUNT];
 };
 
 /* ---- the tree of a row ---- */
@@ -41,27 +42,8 @@ static bool is_named(struct slice name, const char *text) {
     return strlen(text) == name.size && memcmp(text, name.bytes, name.size) == 0;
 }
 
-static const char *tree_name(unsigned tree) {
-    switch (tree) {
-    case TREE_SEGMENTS:
-        return HEAP_SEGMENTS_NAME;
-    case TREE_FORMAT:
-        return STORE_FORMAT_TABLE;
-    default:
-        return txn_table_name(tree);
-    }
-}
-
-static unsigned tree_named(struct slice name) {
-    unsigned tree = 0;
-    while (tree < TREE_COUNT && !is_named(name, tree_name(tree))) {
-        tree++;
-    }
-    return tree;
-}
-
 enum txn_table row_table_named(struct slice name) {
-    const unsigned tree = tree_named(name);
+    const unsigned tree = table_list_find(name);
     return MIN(tree, TABLE_COUNT);
 }
 
@@ -86,7 +68,7 @@ enum txn_table row_find_table(const struct pages_row *row) {
 }
 
 static unsigned tree_of(const struct pages_row *row) {
-    const unsigned named = tree_named(row->table);
+    const unsigned named = table_list_find(row->table);
     if (named < TREE_COUNT) {
         return named;
     }
@@ -126,7 +108,7 @@ static int put_row(struct salvage_copy *c, unsigned tree, const struct pages_row
         TRY(lmdb_env_error(mdb_txn_begin(c->to, NULL, 0, &c->txn)));
     }
     memcpy(key_bytes, row->key.bytes, row->key.size);
-    TRY(lmdb_env_error(mdb_dbi_open(c->txn, tree_name(tree), MDB_CREATE, &dbi)));
+    TRY(lmdb_env_error(mdb_dbi_open(c->txn, table_list_name(tree), 0, &dbi)));
     const int rc = mdb_put(c->txn, dbi, &key, &value, is_intact ? MDB_RESERVE : MDB_RESERVE | MDB_NOOVERWRITE);
     if (rc == MDB_KEYEXIST) {
         return 0; /* A leaf of another age has supplied this key. */
@@ -145,7 +127,7 @@ static int put_row(struct salvage_copy *c, unsigned tree, const struct pages_row
 /* A corrupt row is copied, so that a read reports it. A corrupt piece of a chunk is not: see span_refill.c. */
 static int copy_row(struct salvage_copy *c, const struct pages_row *row, bool is_fully_read) {
     const unsigned tree = tree_of(row);
-    if (tree == TREE_COUNT) {
+    if (tree == TREE_COUNT || tree == TREE_USAGE) { /* The opening recounts the usage. */
         return 0;
     }
     bool is_intact = is_fully_read && !row->has_bad_header;
@@ -206,9 +188,12 @@ static int row_visited(void *ctx, const struct pages_row *row) {
 
 static void table_visited(void *ctx, struct slice name, uint64_t rows) {
     struct salvage_copy *c = ctx;
-    const unsigned tree = tree_named(name);
+    const unsigned tree = table_list_find(name);
+    c->expected[tree] = rows;
     if (tree < TREE_COUNT) {
-        c->expected[tree] = rows;
+        c->listed |= 1u << tree;
+    } else {
+        c->unknown_names++;
     }
 }
 
@@ -221,14 +206,22 @@ static void range_skipped(void *ctx, const struct slice *table, struct slice fir
         return;
     }
     /* An empty table has no page to skip, so its count is corrupt too. */
-    const unsigned tree = tree_named(*table);
-    if (tree < TREE_COUNT && c->expected[tree] == 0) {
+    const unsigned tree = table_list_find(*table);
+    if (tree < TREE_COUNT && tree != TREE_USAGE && c->expected[tree] == 0) {
         c->lacks_counts = true;
     }
 }
 
+/* A table without a header is not empty, but of unknown size (I11). */
 static bool is_complete(const struct salvage_copy *c, unsigned tree) {
-    return !c->lacks_counts && c->intact[tree] == c->expected[tree];
+    if (c->lacks_counts) {
+        return false;
+    }
+    if (c->listed & 1u << tree) {
+        return c->intact[tree] == c->expected[tree];
+    }
+    const bool is_renamed = c->unknown_names == 1 && (c->listed | 1u << tree) == TREES_ALL;
+    return is_renamed && c->intact[tree] == c->expected[TREE_COUNT];
 }
 
 static void report_losses(const struct salvage_copy *c, struct store_report *report) {

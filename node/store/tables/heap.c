@@ -775,8 +775,8 @@ static int recount(struct heap *h, MDB_txn *txn, struct map_read *read, const MD
 }
 
 static int open_tables(struct heap *h, MDB_txn *txn) {
-    TRY(mdb_dbi_open(txn, HEAP_SEGMENTS_NAME, MDB_CREATE, &h->segments));
-    return mdb_dbi_open(txn, HEAP_USAGE_NAME, MDB_CREATE, &h->usage);
+    TRY(mdb_dbi_open(txn, HEAP_SEGMENTS_NAME, 0, &h->segments));
+    return mdb_dbi_open(txn, HEAP_USAGE_NAME, 0, &h->usage);
 }
 
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again) {

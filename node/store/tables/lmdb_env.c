@@ -17,6 +17,7 @@
 #include "node/base/buf.h"
 #include "node/store/format.h"
 #include "node/store/tables/heap_internal.h"
+#include "node/store/tables/table_list_internal.h"
 #include "node/store/open_retry_internal.h"
 #include "node/store/repair/originals.h"
 #include "node/store/repair/row_salvage_internal.h"
@@ -326,7 +327,8 @@ struct survey {
     enum txn_table table;
     uint8_t key[TXN_KEY_MAX];
     size_t key_size;
-    bool open; /* the last reported range ends at the next row */
+    bool open;       /* the last reported range ends at the next row */
+    uint32_t listed; /* one bit for each tree, and bit TREE_COUNT for unknown names */
 };
 
 static bool is_named(struct slice name, const char *as) {
@@ -343,7 +345,7 @@ static int survey_row(void *ctx, const struct pages_row *row) {
         before = (struct slice){0};
     }
 
-    /* LMDB would create an empty table under the right name. */
+    /* Releases up to 0.7.0 may have created an empty table under the right name. */
     if (!same_table && table == TABLE_COUNT && row->stored.bytes && row_find_table(row) < TABLE_COUNT) {
         store_report_set(s->report, s->file, row->offset, "the name of a table is wrong");
         return ERR_CORRUPT;
@@ -373,18 +375,36 @@ static int survey_row(void *ctx, const struct pages_row *row) {
     return 0;
 }
 
-static int check_pages(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
+static void survey_table(void *ctx, struct slice name, uint64_t rows) {
+    struct survey *s = ctx;
+    (void)rows;
+    s->listed |= 1u << table_list_find(name);
+}
+
+/* A file that has only other tables is not a store. The opening refuses it unchanged. */
+static int survey_file(const char *data, struct pages_options check, struct store_report *report) {
     struct survey s = {.file = data, .report = report};
-    const struct pages_visit visit = {.ctx = &s, .row = survey_row};
+    const struct pages_visit visit = {.ctx = &s, .row = survey_row, .table = survey_table};
+    check.visit = &visit;
+    TRY(pages_check(data, &check, report));
+    const uint32_t known = s.listed & TREES_ALL;
+    const bool is_foreign = s.listed != 0 && (known & ~(1u << TREE_FORMAT)) == 0;
+    if (known == TREES_ALL || is_foreign) {
+        return 0;
+    }
+    store_report_set(report, data, 0, "a table is missing");
+    return ERR_CORRUPT;
+}
+
+static int check_pages(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
     uint64_t factor = 0;
     if (!lmdb_env_is_suspect(options->path)) {
         factor = lmdb_env_crash_factor(options->path);
     }
-    const struct pages_options check = {.visit = &visit,
-                                        .timeout_ns = options->timeout_ns * factor,
+    const struct pages_options check = {.timeout_ns = options->timeout_ns * factor,
                                         .reads_max = options->reads_max * factor,
                                         .exact_runs = options->exact_runs};
-    return pages_check(data, &check, report);
+    return survey_file(data, check, report);
 }
 
 int lmdb_env_check_slice(MDB_env *env, struct pages_position *at) {
@@ -455,10 +475,8 @@ static void report_emptied(struct store_report *report) {
 /* Whether the only faults are unreadable overflow headers, each of which costs just its own value. */
 static bool is_usable_in_place(const struct lmdb_env_options *options, const char *data) {
     struct store_report ignored = {.text = ""};
-    struct survey s = {.file = data, .report = &ignored};
-    const struct pages_visit visit = {.ctx = &s, .row = survey_row};
-    const struct pages_options check = {.visit = &visit, .exact_runs = true, .allows_unreadable_heads = true};
-    return options->exact_runs && pages_check(data, &check, NULL) == 0;
+    const struct pages_options check = {.exact_runs = true, .allows_unreadable_heads = true};
+    return options->exact_runs && survey_file(data, check, &ignored) == 0;
 }
 
 static int offer_aside(const struct lmdb_env_options *options, const struct store_report *report) {

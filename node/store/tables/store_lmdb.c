@@ -185,6 +185,17 @@ static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64
 
 /* ---- opening and closing ---- */
 
+static struct lmdb_store *lmdb_store_new(const struct store_ops *ops) {
+    struct lmdb_store *s = calloc(1, sizeof(*s));
+    if (!s) {
+        return NULL;
+    }
+    s->base.ops = ops;
+    s->lock_fd = -1;
+    CHECK(pthread_mutex_init(&s->list_mutex, NULL) == 0);
+    return s;
+}
+
 static void lmdb_store_close(struct store *base) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     if (s->env) {
@@ -200,6 +211,7 @@ static void lmdb_store_close(struct store *base) {
     if (s->lock_fd >= 0) {
         close(s->lock_fd);
     }
+    CHECK(pthread_mutex_destroy(&s->list_mutex) == 0);
     free(s);
 }
 
@@ -317,19 +329,6 @@ static int lock_directory(const char *path, int *ret_fd) {
     return 0;
 }
 
-/* Writes the format row. Returns ERR_VERSION if the environment already has tables. */
-static int write_format(MDB_txn *txn, MDB_val *key, MDB_val *value) {
-    MDB_dbi dbi;
-    MDB_stat stat;
-    TRY(lmdb_env_error(mdb_dbi_open(txn, NULL, 0, &dbi)));
-    TRY(lmdb_env_error(mdb_stat(txn, dbi, &stat)));
-    if (stat.ms_entries > 0) {
-        return ERR_VERSION;
-    }
-    TRY(lmdb_env_error(mdb_dbi_open(txn, STORE_FORMAT_TABLE, MDB_CREATE, &dbi)));
-    return lmdb_env_error(mdb_put(txn, dbi, key, value, 0));
-}
-
 /* A corrupt count is ignored: the caller also looks for the files themselves. */
 static unsigned read_file_count(MDB_txn *txn, MDB_dbi dbi) {
     MDB_val key = lmdb_text(STORE_FILES_KEY), value;
@@ -343,14 +342,13 @@ static unsigned read_file_count(MDB_txn *txn, MDB_dbi dbi) {
     return 1;
 }
 
-/* A new environment gets the format record; any other must have it. */
 static int check_format(struct lmdb_store *s, MDB_txn *txn) {
     MDB_dbi dbi;
-    MDB_val key = lmdb_text(STORE_FORMAT_KEY), wanted = lmdb_text(FORMAT_VALUE), found;
+    MDB_val key = lmdb_text(STORE_FORMAT_KEY), found;
     s->recorded_files = 1;
     int rc = mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &dbi);
     if (rc == MDB_NOTFOUND) {
-        return write_format(txn, &key, &wanted);
+        return ERR_VERSION;
     }
     if (rc != 0) {
         return lmdb_env_error(rc);
@@ -409,9 +407,10 @@ static int open_tables_in(struct lmdb_store *s, MDB_txn *txn, bool recount) {
     if (!s->attached) {
         TRY(check_format(s, txn));
     }
-    TRY(lmdb_env_error(mdb_dbi_open(txn, STORE_FORMAT_TABLE, MDB_CREATE, &s->format_table)));
+    TRY(lmdb_env_error(table_list_validate(txn, s->page_size)));
+    TRY(lmdb_env_error(mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &s->format_table)));
     for (size_t i = 0; i < TABLE_COUNT; i++) {
-        TRY(lmdb_env_error(mdb_dbi_open(txn, txn_table_name(i), MDB_CREATE, &s->tables[i])));
+        TRY(lmdb_env_error(mdb_dbi_open(txn, txn_table_name(i), 0, &s->tables[i])));
     }
     struct map_read read = {.env = s->env, .base = s->map};
     int rc = heap_open(&s->heap, txn, &read, s->tables, recount);
@@ -428,12 +427,29 @@ static int open_tables(struct lmdb_store *s, bool recount) {
         mdb_txn_abort(txn);
         return rc;
     }
-    return lmdb_env_error(mdb_txn_commit(txn));
+    TRY(lmdb_env_error(mdb_txn_commit(txn)));
+    return lmdb_store_note_list(s);
 }
 
+static int create_tables(MDB_txn *txn) {
+    MDB_val key = lmdb_text(STORE_FORMAT_KEY), value = lmdb_text(FORMAT_VALUE);
+    MDB_dbi trees[TREE_COUNT];
+    for (unsigned tree = 0; tree < TREE_COUNT; tree++) {
+        TRY(mdb_dbi_open(txn, table_list_name(tree), MDB_CREATE, &trees[tree]));
+    }
+    return mdb_put(txn, trees[TREE_FORMAT], &key, &value, 0);
+}
+
+/* Only a new file gets tables. In any other, a missing table is corruption (I11). */
 static int fill(MDB_env *env) {
-    struct lmdb_store s = {.env = env};
-    return open_tables(&s, false);
+    MDB_txn *txn = NULL;
+    TRY(lmdb_env_error(mdb_txn_begin(env, NULL, 0, &txn)));
+    const int rc = create_tables(txn);
+    if (rc != 0) {
+        mdb_txn_abort(txn);
+        return lmdb_env_error(rc);
+    }
+    return lmdb_env_error(mdb_txn_commit(txn));
 }
 
 /* The new directory becomes durable when open_store() syncs its parent, as the last step. */
@@ -519,12 +535,10 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, bo
                       struct store_report *report, struct store **ret_store) {
     CHECK(options->map_size > 0);
     TRY(make_directory(options->path));
-    struct lmdb_store *s = calloc(1, sizeof(*s));
+    struct lmdb_store *s = lmdb_store_new(&lmdb_store_ops);
     if (!s) {
         return ERR_NOMEM;
     }
-    s->base.ops = &lmdb_store_ops;
-    s->lock_fd = -1;
     s->may_span = may_span;
     int rc = open_environment(s, options, flags, report);
     if (rc != 0) {
@@ -547,12 +561,10 @@ static int open_environment_read_only(struct lmdb_store *s, const struct store_o
 
 static int open_read_only(const struct store_options *options, bool may_span, struct store_report *report,
                           struct store **ret_store) {
-    struct lmdb_store *s = calloc(1, sizeof(*s));
+    struct lmdb_store *s = lmdb_store_new(&read_only_ops);
     if (!s) {
         return ERR_NOMEM;
     }
-    s->base.ops = &read_only_ops;
-    s->lock_fd = -1;
     s->may_span = may_span;
     s->bulk = options->bulk;
     int rc = open_environment_read_only(s, options, report);
@@ -699,12 +711,10 @@ static int attach_environment(struct lmdb_store *s, const struct store_options *
 }
 
 int store_lmdb_attach(const struct store_options *options, struct store **ret_store) {
-    struct lmdb_store *s = calloc(1, sizeof(*s));
+    struct lmdb_store *s = lmdb_store_new(options->read_only ? &read_only_ops : &lmdb_store_ops);
     if (!s) {
         return ERR_NOMEM;
     }
-    s->base.ops = options->read_only ? &read_only_ops : &lmdb_store_ops;
-    s->lock_fd = -1;
     s->bulk = true;
     s->attached = true;
     int rc = attach_environment(s, options);

@@ -3,6 +3,7 @@
 #define SHOAL_STORE_LMDB_INTERNAL_H
 
 #include <lmdb.h>
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "node/store/format.h"
@@ -10,6 +11,7 @@
 #include "node/store/tables/heap_internal.h"
 #include "node/store/tables/holes_internal.h"
 #include "node/store/tables/lmdb_env_internal.h"
+#include "node/store/tables/table_list_internal.h"
 #include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
@@ -25,7 +27,7 @@ struct lmdb_store {
     char path[PATH_SIZE];
     MDB_env *env;
     const uint8_t *map;
-    size_t page_size;
+    uint32_t page_size;
     int lock_fd;
     bool limited;               /* the check at opening had limits */
     bool rested;                /* the last close was clean */
@@ -40,6 +42,8 @@ struct lmdb_store {
     uint64_t evicted_bytes; /* of a bulk store: up to this offset nothing is left to evict */
     MDB_dbi tables[TABLE_COUNT];
     MDB_dbi format_table;
+    pthread_mutex_t list_mutex;
+    struct table_list list; /* of the last commit; under list_mutex */
     struct heap heap;
     atomic_bool allows_heads;
     bool has_all_heads;
@@ -58,6 +62,8 @@ bool lmdb_is_text(MDB_val value, const char *text);
 
 /* Implements store_begin(). */
 int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn);
+/* Remembers the list of tables that a commit or the opening has left. */
+int lmdb_store_note_list(struct lmdb_store *s);
 
 /* ---- the files of a span ---- */
 

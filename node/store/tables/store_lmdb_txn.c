@@ -26,6 +26,8 @@ struct lmdb_txn {
     struct txn base;
     struct lmdb_store *store;
     MDB_txn *txn;
+    struct table_list list;
+    uint32_t loaded_tables; /* one bit for each table for which LMDB no longer reads list.page */
     struct heap_txn heap;
     struct map_read read;
     MDB_cursor *cursors[TABLE_COUNT];      /* opened when first needed */
@@ -62,12 +64,32 @@ static struct lmdb_txn *lmdb_txn_of(struct txn *t) {
     return (struct lmdb_txn *)t;
 }
 
+/* LMDB reads the header of a table at its first use, and copies the whole list when it first changes a page. */
+static int check_list(struct lmdb_txn *t, enum txn_table table) {
+    if (t->loaded_tables & 1u << table) {
+        return 0;
+    }
+    TRY(table_list_verify(&t->list, t->store->page_size));
+    if (!t->base.write) {
+        t->loaded_tables |= 1u << table;
+    }
+    return 0;
+}
+
+static int change_result(struct lmdb_txn *t, int rc) {
+    if (rc == 0 && t->loaded_tables == 0 && !table_list_is_used(&t->list, t->txn, t->store->page_size)) {
+        t->loaded_tables = TREES_ALL;
+    }
+    return lmdb_env_error(rc);
+}
+
 /*
  * Returns the table's cached cursor. A writer uses it for every access, because LMDB finds a key on the cursor's page
  * without descending from the root. That is the common case: a row is read and then written, and the rows of one client
  * are adjacent.
  */
 static int cursor_of(struct lmdb_txn *t, enum txn_table table, MDB_cursor **ret_cursor) {
+    TRY(check_list(t, table));
     if (!t->cursors[table]) {
         TRY(mdb_cursor_open(t->txn, t->store->tables[table], &t->cursors[table]));
         t->absences[table] = (struct absence){.read = &t->read, .page_size = t->store->page_size};
@@ -137,6 +159,7 @@ static int find_misnamed(struct lmdb_txn *t, enum txn_table table, MDB_val key, 
 static int find_row(struct lmdb_txn *t, enum txn_table table, MDB_val key, MDB_val *ret_row) {
     MDB_cursor *cursor;
     if (!t->base.write) {
+        TRY(check_list(t, table));
         return mdb_get(t->txn, t->store->tables[table], &key, ret_row);
     }
     TRY(cursor_of(t, table, &cursor));
@@ -240,7 +263,8 @@ static int delete_row(struct lmdb_txn *t, enum txn_table table, MDB_val key) {
 }
 
 static int lmdb_txn_del(struct txn *base, enum txn_table table, struct slice key) {
-    return lmdb_env_error(delete_row(lmdb_txn_of(base), table, to_val(key)));
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    return change_result(t, delete_row(t, table, to_val(key)));
 }
 
 /* Writes directly into LMDB's page, so that a large value is copied only once. */
@@ -273,7 +297,7 @@ static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key
     memset(t->seeks, 0, sizeof(t->seeks));
     int rc = put_row(t, table, to_val(key), value, sum);
     map_read_end(&t->read); /* a write invalidates the results of earlier reads */
-    return lmdb_env_error(rc);
+    return change_result(t, rc);
 }
 
 /* Replaces *key with the first key from there on, and checks that the search has skipped no row. */
@@ -337,8 +361,9 @@ int store_lmdb_key_before(struct txn *base, enum txn_table table, struct slice k
 }
 
 int store_lmdb_count_rows(struct txn *base, enum txn_table table, uint64_t *ret_rows) {
-    const struct lmdb_txn *t = lmdb_txn_of(base);
+    struct lmdb_txn *t = lmdb_txn_of(base);
     MDB_stat stat;
+    TRY(lmdb_env_error(check_list(t, table)));
     TRY(lmdb_env_error(mdb_stat(t->txn, t->store->tables[table], &stat)));
     *ret_rows = stat.ms_entries;
     return 0;
@@ -449,6 +474,9 @@ static int lmdb_txn_commit(struct txn *base) {
     if (rc == EIO && !file_system_accepts_writes(t->store->path)) {
         rc = ENOSPC; /* LMDB reports a short write as EIO */
     }
+    if (rc == 0 && base->write) {
+        (void)lmdb_store_note_list(t->store); /* Otherwise each transaction takes its own checksum. */
+    }
     if (rc == 0 && base->write && t->store->bulk) {
         evict_appended(t->store);
     }
@@ -504,7 +532,10 @@ static void lmdb_txn_forget(struct txn *base) {
 int lmdb_txn_raise_format(struct txn *base, const char *format) {
     struct lmdb_txn *t = lmdb_txn_of(base);
     MDB_val key = lmdb_text(STORE_FORMAT_KEY), value = lmdb_text(format), found;
-    TRY(mdb_get(t->txn, t->store->format_table, &key, &found));
+    const int rc = mdb_get(t->txn, t->store->format_table, &key, &found);
+    if (rc != 0) {
+        return rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc;
+    }
     if (store_compare_keys(to_slice(found), to_slice(value)) >= 0) {
         return 0;
     }
@@ -519,11 +550,7 @@ int lmdb_txn_record_files(struct txn *base, uint8_t count) {
 }
 
 static int lmdb_txn_require_forms(struct txn *base) {
-    int rc = lmdb_txn_raise_format(base, FORMAT_VALUE_FORMS);
-    if (rc == MDB_NOTFOUND) {
-        return ERR_CORRUPT;
-    }
-    return lmdb_env_error(rc);
+    return lmdb_env_error(lmdb_txn_raise_format(base, FORMAT_VALUE_FORMS));
 }
 
 static const struct txn_ops lmdb_txn_ops = {
@@ -538,6 +565,31 @@ static const struct txn_ops lmdb_txn_ops = {
     .require_forms = lmdb_txn_require_forms,
 };
 
+static int begin_with_list(struct lmdb_store *s, bool write, MDB_txn **ret_txn, struct table_list *ret_list) {
+    CHECK(pthread_mutex_lock(&s->list_mutex) == 0);
+    const struct table_list last = s->list;
+    CHECK(pthread_mutex_unlock(&s->list_mutex) == 0);
+
+    TRY(mdb_txn_begin(s->env, NULL, write ? 0 : MDB_RDONLY, ret_txn));
+    const int rc = table_list_begin(&last, *ret_txn, write, s->page_size, ret_list);
+    if (rc != 0) {
+        mdb_txn_abort(*ret_txn);
+    }
+    return rc;
+}
+
+int lmdb_store_note_list(struct lmdb_store *s) {
+    struct table_list list = {0};
+    MDB_txn *txn = NULL;
+    TRY(lmdb_env_error(begin_with_list(s, false, &txn, &list)));
+    mdb_txn_abort(txn);
+
+    CHECK(pthread_mutex_lock(&s->list_mutex) == 0);
+    s->list = list;
+    CHECK(pthread_mutex_unlock(&s->list_mutex) == 0);
+    return 0;
+}
+
 int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     struct lmdb_txn *t = calloc(1, sizeof(*t));
@@ -546,10 +598,10 @@ int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn) {
     }
     t->base = (struct txn){.ops = &lmdb_txn_ops, .write = write};
     t->store = s;
-    int rc = mdb_txn_begin(s->env, NULL, write ? 0 : MDB_RDONLY, &t->txn);
+    int rc = begin_with_list(s, write, &t->txn, &t->list);
     if (rc != 0) {
         free(t);
-        return lmdb_env_error(rc);
+        return read_result(s, rc);
     }
     t->read = (struct map_read){.env = s->env, .base = s->map};
     heap_begin(&t->heap, &s->heap, t->txn, &t->read, write);

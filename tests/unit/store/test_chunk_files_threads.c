@@ -618,18 +618,19 @@ TEST(a_missing_or_corrupt_file_loses_only_its_chunks, setup, teardown) {
     assert_true(exists(f, "2/damaged-1.mdb"));
 }
 
-TEST(a_file_with_a_corrupt_name_is_reported_and_kept, setup, teardown) {
+TEST(a_file_with_a_corrupt_name_is_reported_and_salvaged, setup, teardown) {
     struct files *f = *state;
     fill_files(f, 4);
     reopen(f);
     flip(f, "1/data.mdb", text("chunks"), 5);
     flip(f, "1/data.mdb", text("format"), 5);
-    assert_int_equal(settle(f), ERR_IO);
+    assert_int_equal(settle(f), ERR_CORRUPT);
     store_suspect(f->store);
 
     reopen(f);
     assert_non_null(strstr(f->report.text, "a table is missing"));
     assert_int_equal(settle(f), 0);
+    expect_chunks(f);
     assert_true(exists(f, "1/data.mdb"));
 }
 

@@ -1,0 +1,126 @@
+/* Validates LMDB's list of tables, and detects later changes of it. */
+#include "node/store/tables/table_list_internal.h"
+
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/base/crc64.h"
+#include "node/store/file_read_internal.h"
+#include "node/store/tables/store_lmdb_internal.h"
+
+#define MAP_ALIGNMENT 4096
+
+const char *table_list_name(unsigned tree) {
+    switch (tree) {
+    case TREE_SEGMENTS:
+        return HEAP_SEGMENTS_NAME;
+    case TREE_FORMAT:
+        return STORE_FORMAT_TABLE;
+    case TREE_USAGE:
+        return HEAP_USAGE_NAME;
+    default:
+        return txn_table_name(tree);
+    }
+}
+
+unsigned table_list_find(struct slice name) {
+    for (unsigned tree = 0; tree < TREE_COUNT; tree++) {
+        const char *text = table_list_name(tree);
+        if (strlen(text) == name.size && memcmp(text, name.bytes, name.size) == 0) {
+            return tree;
+        }
+    }
+    return TREE_COUNT;
+}
+
+/* Returns NULL if the list has no such header. */
+static const uint8_t *find_head(MDB_txn *txn, unsigned tree) {
+    MDB_val name = lmdb_text(table_list_name(tree)), head;
+    if (mdb_get(txn, MAIN_TREE, &name, &head) != 0 || head.mv_size != sizeof(struct tree_head)) {
+        return NULL;
+    }
+    return head.mv_data;
+}
+
+static bool matches_root(const struct tree_head *head, int fd, uint32_t page_size) {
+    struct page_head root;
+    if (!pages_head_is_valid(head, 0)) {
+        return false;
+    }
+    if (head->depth == 0) {
+        return head->entries == 0;
+    }
+    return file_read(fd, &root, sizeof(root), head->root * page_size) && pages_is_root_of(head, &root);
+}
+
+/* The format of a chunk file is never read, so its root is not worth a seek. */
+int table_list_validate(MDB_txn *txn, uint32_t page_size) {
+    mdb_filehandle_t fd;
+    TRY(mdb_env_get_fd(mdb_txn_env(txn), &fd));
+    for (unsigned tree = 0; tree < TREE_COUNT; tree++) {
+        const uint8_t *stored = find_head(txn, tree);
+        struct tree_head head;
+        if (!stored) {
+            return MDB_CORRUPTED;
+        }
+        memcpy(&head, stored, sizeof(head));
+        if (tree != TREE_FORMAT && !matches_root(&head, fd, page_size)) {
+            return MDB_CORRUPTED;
+        }
+    }
+    return 0;
+}
+
+/* The entries lie in the last block of their page. A file from another machine may have larger pages than the map. */
+static const uint8_t *find_page(MDB_txn *txn, uint32_t page_size) {
+    const uint8_t *head = find_head(txn, 0);
+    if (!head) {
+        return NULL;
+    }
+    return head - (uintptr_t)head % MAP_ALIGNMENT + MAP_ALIGNMENT - page_size;
+}
+
+/* Leaves out the free space in the middle of the page. */
+static int sum_page(const uint8_t *page, uint32_t page_size, uint64_t *ret_sum) {
+    struct page_head head;
+    memcpy(&head, page, sizeof(head));
+    const uint32_t lower = head.u.free_space.lower, upper = head.u.free_space.upper;
+    if (lower > upper || upper > page_size) {
+        return MDB_CORRUPTED;
+    }
+    *ret_sum = crc64_add(crc64_add(0, page, lower), page + upper, page_size - upper);
+    return 0;
+}
+
+int table_list_verify(const struct table_list *list, uint32_t page_size) {
+    uint64_t sum;
+    TRY(sum_page(list->page, page_size, &sum));
+    return sum == list->sum ? 0 : MDB_CORRUPTED;
+}
+
+bool table_list_is_used(const struct table_list *list, MDB_txn *txn, uint32_t page_size) {
+    return find_page(txn, page_size) == list->page;
+}
+
+static int read_list(MDB_txn *txn, uint64_t commit, uint32_t page_size, struct table_list *out) {
+    *out = (struct table_list){.commit = commit, .page = find_page(txn, page_size)};
+    if (!out->page) {
+        return MDB_CORRUPTED;
+    }
+    return sum_page(out->page, page_size, &out->sum);
+}
+
+/* LMDB may crash on a corrupt list, so the checksum comes first. A corrupt meta page can lead to an older list. */
+int table_list_begin(const struct table_list *last, MDB_txn *txn, bool write, uint32_t page_size,
+                     struct table_list *out) {
+    const uint64_t commit = mdb_txn_id(txn) - (write ? 1 : 0);
+    if (!last->page || commit > last->commit) {
+        return read_list(txn, commit, page_size, out);
+    }
+    TRY(table_list_verify(last, page_size));
+    if (!table_list_is_used(last, txn, page_size)) {
+        return MDB_CORRUPTED;
+    }
+    *out = *last;
+    return 0;
+}
