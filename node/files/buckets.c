@@ -217,7 +217,8 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     if (row->record.created_ms != 0) {
         bucket->recorded |= 1u << row->partition;
     }
-    if (memcmp(&row->kind, &(const struct bucket_kind){0}, sizeof(row->kind)) != 0) {
+    const bool has_kind = memcmp(&row->kind, &(const struct bucket_kind){0}, sizeof(row->kind)) != 0;
+    if (has_kind && row->kind.layout >= bucket->kind.layout) { /* A partition may have lost only its layout. */
         bucket->kind = row->kind;
     }
     if (w->record_only) {

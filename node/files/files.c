@@ -69,6 +69,7 @@ void files_free(struct files *f) {
     ref_restore_release(f);
     quota_release(f);
     policy_release(f);
+    lost_trees_release(f);
     stored_size_release(f);
     tree_gets_release(f);
     tree_compositions_release(f);

@@ -77,6 +77,8 @@ const char *files_remedy(int status, char text[PHRASE_SIZE]);
 
 /* Whether the swarm's version allows this name. */
 bool files_allow_name(const struct files *f, const struct name *name);
+#define FILES_LOST_TREE \
+    "the file system was just removed, or a rescue has lost it; run 'shoal bucket rm', and create it again"
 #define FILES_NO_CONTROLS "a key with control characters needs release 0.3.0 on all nodes; see 'shoal upgrade'"
 
 /* Builds the command that stores an inline file, for use in a transaction (node/txns). The bytes are not copied. */
@@ -95,7 +97,8 @@ void files_quota_cancel(struct files *f, const void *ctx); /* cancels the callba
  * leaves the check to the name's group. A change must make it first, because the group logs even a refused command.
  *
  * files_knows_allowed() returns whether the cached kind of the name's bucket allows the operation. Otherwise call
- * files_check_allowed(). The checks of one bucket succeed in the order of their calls.
+ * files_check_allowed(). The checks of one bucket succeed in the order of their calls. ERR_NO_BUCKET stands for
+ * FILES_LOST_TREE.
  */
 typedef void files_allowed_cb(void *ctx, int status);
 bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_operation operation);

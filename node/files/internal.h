@@ -46,6 +46,14 @@ struct cached_policy {
     struct bucket_kind kind;
 };
 
+#define CHECKED_BUCKETS 1024
+
+/* A bucket that has not lost a tree. */
+struct checked_bucket {
+    uint64_t id, until_ms;
+    uint32_t loss_epoch;
+};
+
 TAILQ_HEAD(get_queue, files_get);
 
 struct files {
@@ -92,6 +100,8 @@ struct files {
     struct cached_policy policies[POLICIES_CACHED];
 
     /* Buckets with the layout fs */
+    LIST_HEAD(, tree_check) tree_checks;
+    struct checked_bucket checked_buckets[CHECKED_BUCKETS];
     TAILQ_HEAD(, tree_get) tree_gets;
     TAILQ_HEAD(, tree_compose) tree_compositions;
     uint32_t tree_blocks; /* in the windows of all tree_gets */
@@ -222,11 +232,18 @@ typedef void policy_cb(void *ctx, int status, const struct storage_policy *polic
 void policy_fetch(struct files *f, const struct name *name, policy_cb *done, void *ctx);
 /* Reads the bucket into the caches of kinds and of quotas. */
 void policy_refresh(struct files *f, const struct name *name, files_allowed_cb *done, void *ctx);
-/* Proposes a command once in the name's group; after files_check_allowed, unless that is for BUCKET_OP_EXIST. */
+/* Proposes a command once in the name's group; after files_check_allowed, if that is necessary. */
 void policy_command(struct files *f, const struct name *name, enum bucket_operation operation, struct command *command,
                     const struct idempotency_key *key, groups_command_cb *done, void *ctx);
 void policy_forget(struct files *f, const struct name *name);
+void policy_tree_checked(struct files *f, const struct name *name, int status);
 void policy_release(struct files *f);
+
+/* lost_trees.c */
+bool lost_trees_excludes(const struct files *f, const struct name *name); /* false: call lost_trees_check */
+/* Calls policy_tree_checked later, once for all calls on the bucket: with ERR_NO_BUCKET if it has lost its tree. */
+void lost_trees_check(struct files *f, const struct name *name);
+void lost_trees_release(struct files *f);
 
 void stored_size_release(struct files *f);
 

@@ -287,6 +287,21 @@ static int add_objects(struct list *l, const struct fs_response *response) {
     return rc;
 }
 
+/* Release 0.7.0 has accepted files in the lost partitions. They prevent the removal of the bucket. */
+static void fail_without_tree(struct list *l) {
+    const struct list_stream *stray = smallest(l);
+    char key[NAME_SHOWN_SIZE], remedy[FILES_MESSAGE_MAX] = FILES_LOST_TREE;
+    if (stray) {
+        name_show(stray->head.key, stray->head.key_size, key);
+        (void)snprintf(
+            remedy, sizeof(remedy),
+            "a rescue has lost the file system, but '%s' was stored afterwards; copy that elsewhere, remove it "
+            "with 'shoal rm --now', and list the bucket again",
+            key);
+    }
+    files_fail(&l->result, ERR_NO_BUCKET, "ls", l->query.name.bucket, l->query.name.bucket_size, remedy);
+}
+
 static void tree_listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct list *l = ctx;
     const struct tree_response response = tree_response_of(status, result, size);
@@ -304,10 +319,8 @@ static void tree_listed(void *ctx, int status, const struct raft_config *config,
             "the path '%s' is not UTF-8 or has more than 1024 bytes, so it cannot be listed; rename it through a mount",
             path);
         files_fail(&l->result, rc, "ls", l->query.name.bucket, l->query.name.bucket_size, remedy);
-    } else if (rc == ERR_NO_BUCKET) {
-        files_fail(
-            &l->result, rc, "ls", l->query.name.bucket, l->query.name.bucket_size,
-            "the file system was just removed, or a rescue has lost it; run 'shoal bucket rm', and create it again");
+    } else if (rc == ERR_NO_BUCKET || rc == ERR_LAYOUT) {
+        fail_without_tree(l);
     } else if (rc != 0) {
         fail(l, rc);
     }

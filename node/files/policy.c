@@ -17,6 +17,9 @@ struct policy_query {
     uint64_t sent_ms;
     enum bucket_operation operation;
     bool notes_quota;
+    bool needs_no_tree; /* it adds no file, so it may clear a file system that has lost its tree */
+    bool awaits_tree;   /* it has its row, and waits for lost_trees_check */
+    struct bucket_row row;
     policy_cb *done;
     files_allowed_cb *allowed; /* instead of `done`; NULL once it has been called */
     void *ctx;
@@ -50,6 +53,9 @@ bool policy_is_of_fs(struct files *f, const struct name *name) {
 }
 
 bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_operation operation) {
+    if (!lost_trees_excludes(f, name)) {
+        return false;
+    }
     if (operation == BUCKET_OP_EXIST) {
         return true;
     }
@@ -111,32 +117,50 @@ static void resume_in_order(const struct policy_query *completed, const struct b
     }
 }
 
-static void policy_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct policy_query *q = ctx;
-    struct bucket_row row = {0};
-    (void)config;
-    int rc = bucket_row_of_response(status, result, size, &row);
-    if (rc == ERR_NOT_FOUND) {
-        rc = 0;
-    }
-
+static void query_finish(struct policy_query *q, int rc) {
+    const struct bucket_row *row = &q->row;
     if (rc == 0 && q->notes_quota) {
-        quota_note_settings(q->files, &q->name, &row.settings);
+        quota_note_settings(q->files, &q->name, &row->settings);
     }
     if (rc == 0) {
-        remember(q, &row);
-        resume_in_order(q, &row.kind);
-        report_allowed(q, bucket_kind_refusal(&row.kind, q->operation));
-    } else if (rc == ERR_DAMAGED || rc == ERR_CORRUPT) {
-        report_allowed(q, 0); /* the change itself reports corruption, if it is affected */
+        remember(q, row);
+        resume_in_order(q, &row->kind);
+        report_allowed(q, bucket_kind_refusal(&row->kind, q->operation));
+    } else if (rc == ERR_DAMAGED || rc == ERR_CORRUPT || (rc == ERR_NO_BUCKET && q->needs_no_tree)) {
+        report_allowed(q, 0); /* the change itself reports the fault, if it is affected */
     } else {
         report_allowed(q, rc);
     }
 
     if (q->done) {
-        q->done(q->ctx, rc, &row.storage, row.kind.layout == LAYOUT_FS);
+        q->done(q->ctx, rc, &row->storage, row->kind.layout == LAYOUT_FS);
     }
     query_free(q);
+}
+
+void policy_tree_checked(struct files *f, const struct name *name, int status) {
+    struct policy_query *next;
+    for (struct policy_query *q = TAILQ_FIRST(&f->policy_queries); q; q = next) {
+        next = TAILQ_NEXT(q, link);
+        if (q->awaits_tree && strcmp(q->name.bucket, name->bucket) == 0) {
+            query_finish(q, status);
+        }
+    }
+}
+
+static void policy_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct policy_query *q = ctx;
+    (void)config;
+    int rc = bucket_row_of_response(status, result, size, &q->row);
+    if (rc == ERR_NOT_FOUND) {
+        rc = 0;
+    }
+    if (rc != 0 || lost_trees_excludes(q->files, &q->name)) {
+        query_finish(q, rc);
+        return;
+    }
+    q->awaits_tree = true;
+    lost_trees_check(q->files, &q->name);
 }
 
 /* Every partition of a bucket has its policy. That of the name is read, because a put needs that group anyway. */
@@ -188,7 +212,10 @@ void policy_command(struct files *f, const struct name *name, enum bucket_operat
         groups_command_once(g, groups_of(g, name_position(name)), command, key, FILES_TIMEOUT_MS, done, ctx);
     if (!files_knows_allowed(f, name, operation)) {
         groups_call_hold(call);
-        files_check_allowed(f, name, operation, groups_call_resume, call);
+        struct policy_query *q = query_begin(f, name, FILES_TIMEOUT_MS, call);
+        q->operation = operation;
+        q->needs_no_tree = command->kind != COMMAND_NAME_PUT;
+        q->allowed = groups_call_resume;
     }
 }
 

@@ -125,6 +125,9 @@ void put_fail(struct files_put *p, int status, const char *remedy) {
         }
     }
 
+    if (status == ERR_NO_BUCKET && !p->params.as_object) {
+        remedy = FILES_LOST_TREE; /* No other bucket needs a record. */
+    }
     if (remedy) {
         files_fail(&p->result, status, p->params.verb, p->text, p->text_size, remedy);
     } else {

@@ -187,6 +187,11 @@ static void put_close(struct files_put *p) {
     }
 }
 
+/* A guard sees only the name's partition. */
+static bool may_use_guard(const struct files_put *p) {
+    return groups_has_feature(p->files->params.groups, FEATURE_GUARDS) && lost_trees_excludes(p->files, &p->name);
+}
+
 void put_advance(struct files_put *p) {
     if (p->state == PUT_DRAINING && p->active == 0 && put_stores_one_chunk(p)) {
         CHECK(p->sequence.levels[0].count == 1);
@@ -202,7 +207,7 @@ void put_advance(struct files_put *p) {
     if (p->state != PUT_CLOSING || p->active > 0) {
         return;
     }
-    if (p->target == TARGET_UNCHECKED && !groups_has_feature(p->files->params.groups, FEATURE_GUARDS)) {
+    if (p->target == TARGET_UNCHECKED && !may_use_guard(p)) {
         put_check_target(p, closed_target_checked);
     } else if (p->target != TARGET_READING) {
         check_bucket(p);

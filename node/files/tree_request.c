@@ -153,7 +153,8 @@ void tree_report(const struct tree_response *response, const char *verb, const s
                  struct files_result *out) {
     char text[NAME_TEXT_MAX + 1];
     if (response->status != 0) {
-        files_fail(out, response->status, verb, text, name_text(name, text), response->remedy);
+        const char *remedy = response->status == ERR_NO_BUCKET ? FILES_LOST_TREE : response->remedy;
+        files_fail(out, response->status, verb, text, name_text(name, text), remedy);
         return;
     }
     *out = (struct files_result){.size = response->object.size, .modified_ms = response->object.modified_ms};

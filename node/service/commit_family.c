@@ -87,6 +87,8 @@ static const char *reason_of(int status) {
     case ERR_DENIED:
         return "the bucket's server-side encryption refuses plain text; set " S3_KEYS_FILE_VARIABLE
                " to the gateways' key file";
+    case ERR_NO_BUCKET:
+        return FILES_LOST_TREE;
     case ERR_LAYOUT:
         return "a transaction cannot include a file in a bucket with the layout fs; use a conditional put";
     default:

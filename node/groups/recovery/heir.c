@@ -18,6 +18,17 @@ struct rescue_setting groups_rescue(const struct groups *g) {
     return g->rescue.setting;
 }
 
+uint32_t groups_loss_epoch(const struct groups *g) {
+    const size_t count = members_count(g->members);
+    for (size_t i = 0; i < count; i++) {
+        const struct member *row = members_at(g->members, i);
+        if (count == 1 || row->state == MEMBER_GONE || row->node != i + 1) {
+            return 1 + g->rescue.setting.begun + g->rescue.setting.ended;
+        }
+    }
+    return 0;
+}
+
 bool groups_rescue_runs(const struct groups *g) {
     return g->rescue.setting.begun > g->rescue.setting.ended;
 }

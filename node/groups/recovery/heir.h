@@ -8,6 +8,9 @@
 /* These two follow the local member table. */
 struct rescue_setting groups_rescue(const struct groups *g);
 bool groups_rescue_runs(const struct groups *g);
+/* Changes with every rescue. It is 0 if the table shows that the swarm has needed none: it has lost no member, and is
+ * not a single node, which repairs corruption alone. */
+uint32_t groups_loss_epoch(const struct groups *g);
 /* Whether the group may lack references of live versions, so that this node must delete none of its chunks. */
 bool groups_lacks_references(const struct groups *g, uint32_t group);
 /* Returns the lowest member above `after` that may hold data, or 0. */
