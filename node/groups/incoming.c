@@ -72,6 +72,9 @@ static int check_ready(const struct replica *r) {
     if (r->install != INSTALL_NONE) {
         return ERR_IN_USE;
     }
+    if (r->missing != RAFT_INTACT) {
+        return ERR_STALE; /* It cannot apply entries, so waiting for it would keep its snapshot back for ever. */
+    }
     if (r->activity == REPLICA_PASSIVE || replica_backpressured(r)) {
         return ERR_BUSY;
     }
