@@ -236,13 +236,23 @@ static uint64_t space_of(const struct groups *g, uint32_t node) {
     return MIN(allowed_bytes, ping->usable_bytes);
 }
 
-/* Such a node needs no full copies, and its full disk may be the reason why it leaves. */
+static bool has_unfit_voter(const struct groups *g, uint32_t group) {
+    const struct route *route = groups_route(g, group);
+    for (unsigned i = 0; i < route->count; i++) {
+        if (groups_is_unfit(g, route->nodes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Such a node needs no full copies, and a full disk may be the reason why it leaves. */
 static bool is_leaving(const struct groups *g, uint32_t group, uint32_t node) {
     const struct member *member = groups_member(g, node);
     if (!member || groups_places(g, group, node)) {
         return false;
     }
-    return member->state == MEMBER_DRAINING || member->fit.is_limited || groups_is_unfit(g, node);
+    return member->state == MEMBER_DRAINING || member->fit.is_limited || has_unfit_voter(g, group);
 }
 
 bool groups_decoding_fits(const struct groups *g, uint32_t group) {
