@@ -231,18 +231,67 @@ bool placement_same(const struct placement *a, const struct placement *b) {
     return a->arcs == b->arcs && lists_same(a, b, placement_of) && lists_same(a, b, placement_learners);
 }
 
-unsigned placement_of(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes) {
+static struct arc_nodes nodes_in(const struct layer *layer, uint32_t arc) {
+    return (struct arc_nodes){.voters = layer->nodes + (size_t)arc * layer->length,
+                              .voter_count = layer->length,
+                              .learners = layer->seats.learners,
+                              .learner_count = layer->seats.learner_count};
+}
+
+struct arc_nodes placement_nodes(const struct placement *p, uint32_t arc) {
     CHECK(p && arc < p->arcs);
-    const struct layer *layer = p->layers[p->layer_of[arc]];
-    *ret_nodes = layer->nodes + (size_t)arc * layer->length;
-    return layer->length;
+    return nodes_in(p->layers[p->layer_of[arc]], arc);
+}
+
+struct arc_nodes placement_without_limits(const struct placement *p, uint32_t arc) {
+    CHECK(arc < p->arcs);
+    return nodes_in(p->layers[0], arc);
+}
+
+unsigned placement_of(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes) {
+    const struct arc_nodes nodes = placement_nodes(p, arc);
+    *ret_nodes = nodes.voters;
+    return nodes.voter_count;
 }
 
 unsigned placement_learners(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes) {
-    CHECK(arc < p->arcs);
-    const struct seats *seats = &p->layers[p->layer_of[arc]]->seats;
-    *ret_nodes = seats->learners;
-    return seats->learner_count;
+    const struct arc_nodes nodes = placement_nodes(p, arc);
+    *ret_nodes = nodes.learners;
+    return nodes.learner_count;
+}
+
+/* A learner may lag by days, so it does not make up for a voter. */
+static struct arc_strength strength_of_voters(const struct members *members, struct arc_nodes nodes) {
+    nodes.learner_count = 0;
+    return strength_of(members, nodes);
+}
+
+/* The first layer reflects only the operator's decisions, such as a lower replica count, so it may weaken the arc. */
+struct arc_nodes placement_goal(const struct placement *p, const struct members *members, uint32_t arc,
+                                const uint32_t *voters, unsigned count) {
+    CHECK(arc < p->arcs && count <= DOMAINS_VOTERS_MAX);
+    const struct arc_nodes unlimited = nodes_in(p->layers[0], arc);
+    if (p->layer_of[arc] == 0) {
+        return unlimited;
+    }
+    uint32_t serving[DOMAINS_VOTERS_MAX];
+    struct arc_nodes present = {.voters = serving};
+    for (unsigned i = 0; i < count; i++) {
+        const struct member *row = members_find(members, voters[i]);
+        if (row && member_serves(row)) {
+            serving[present.voter_count++] = voters[i];
+        }
+    }
+
+    const struct arc_strength floor =
+        strength_min(strength_of(members, present), strength_of_voters(members, unlimited));
+    for (unsigned index = p->layer_of[arc]; index > 0; index--) {
+        const struct arc_nodes nodes = nodes_in(p->layers[index], arc);
+        if (strength_reaches(strength_of_voters(members, nodes), floor)) {
+            return nodes;
+        }
+    }
+    return unlimited;
 }
 
 unsigned placement_voters_without(const struct members *members, unsigned replicas, uint32_t node) {

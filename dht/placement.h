@@ -11,6 +11,7 @@
 
 #include "dht/members.h"
 #include "dht/ring.h"
+#include "dht/strength.h"
 
 #define PLACEMENT_REPLICAS_MAX MEMBER_REPLICAS_MAX
 
@@ -42,6 +43,12 @@ bool placement_same(const struct placement *a, const struct placement *b); /* ig
 unsigned placement_of(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes);
 /* The nodes that keep a copy of the arc without a vote, as for placement_of. */
 unsigned placement_learners(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes);
+struct arc_nodes placement_nodes(const struct placement *p, uint32_t arc); /* both lists */
+struct arc_nodes placement_without_limits(const struct placement *p, uint32_t arc);
+/* The nodes toward which an arc with these voters moves. They are the placed ones, unless a limit would make the arc
+ * weaker than it is. Such a limit does not apply to this arc (I25). */
+struct arc_nodes placement_goal(const struct placement *p, const struct members *members, uint32_t arc,
+                                const uint32_t *voters, unsigned count);
 /* The length that the lists would have without limits, if `node` did not serve. */
 unsigned placement_voters_without(const struct members *members, unsigned replicas, uint32_t node);
 

@@ -33,18 +33,37 @@ static uint32_t placed_arc(uint32_t group) {
     return group == GROUPS_ROOT ? 0 : group - 1;
 }
 
-unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes) {
+/* A route can lag behind the local replica, and merges the halves of a joint configuration. */
+struct arc_nodes groups_goal(const struct groups *g, uint32_t group) {
     if (!g->placement) {
-        return 0;
+        return (struct arc_nodes){0};
     }
-    return placement_of(g->placement, placed_arc(group), ret_nodes);
+    const struct route *route = routes_get(g->routes, group);
+    const struct replica *r = g->replicas[group];
+    const struct raft_config *config = r ? raft_config(r->raft) : NULL;
+    if (!config || (config->index < route->config && !replica_is_leader(r))) {
+        return placement_goal(g->placement, g->members, placed_arc(group), route->nodes, route->count);
+    }
+    uint32_t voters[RAFT_REPLICAS_MAX];
+    unsigned count = 0;
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (config->replicas[i].flags & RAFT_VOTER) {
+            voters[count++] = config->replicas[i].node;
+        }
+    }
+    return placement_goal(g->placement, g->members, placed_arc(group), voters, count);
+}
+
+unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes) {
+    const struct arc_nodes goal = groups_goal(g, group);
+    *ret_nodes = goal.voters;
+    return goal.voter_count;
 }
 
 unsigned groups_placed_learners(const struct groups *g, uint32_t group, const uint32_t **ret_nodes) {
-    if (!g->placement) {
-        return 0;
-    }
-    return placement_learners(g->placement, placed_arc(group), ret_nodes);
+    const struct arc_nodes goal = groups_goal(g, group);
+    *ret_nodes = goal.learners;
+    return goal.learner_count;
 }
 
 void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out) {
@@ -94,14 +113,7 @@ bool groups_places(const struct groups *g, uint32_t group, uint32_t node) {
     if (!g->placement) {
         return true; /* Any node may serve the group. */
     }
-    const uint32_t *nodes = NULL;
-    unsigned count = groups_placed(g, group, &nodes);
-    for (unsigned i = 0; i < count; i++) {
-        if (nodes[i] == node) {
-            return true;
-        }
-    }
-    return false;
+    return arc_nodes_has_voter(groups_goal(g, group), node);
 }
 
 bool groups_majority_reachable(const struct groups *g, const struct raft_config *config, uint8_t flag,

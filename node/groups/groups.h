@@ -67,6 +67,8 @@ struct groups_hooks {
     bool (*has_lost)(void *ctx, uint32_t group);
     /* Returns whether full copies of the local replica wait to become shards. May be NULL. */
     bool (*is_swapping)(void *ctx, uint32_t group);
+    /* Returns whether this node takes a new replica from that leader now. The leader retries. May be NULL. */
+    bool (*accepts_replica)(void *ctx, uint32_t leader);
     /* Passes lease renewals to the group's leader. ERR_BUSY makes the sender retry. */
     int (*renewed)(void *ctx, uint32_t group, struct space_bytes leases);
     /* Takes over the call, because read leases may delay its response (node/fs/LEASES.md). */
@@ -234,6 +236,7 @@ uint32_t groups_known_leader(const struct groups *g, uint32_t group); /* The lea
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes);
 /* The same for the part-time nodes that keep a copy of the group as learners. */
 unsigned groups_placed_learners(const struct groups *g, uint32_t group, const uint32_t **ret_nodes);
+struct arc_nodes groups_goal(const struct groups *g, uint32_t group); /* Both lists; see placement_goal. */
 /* Returns the node's role in the local member table, or MEMBER_STEADY if the table does not list it yet. */
 enum member_role groups_member_role(const struct groups *g, uint32_t node);
 /* Returns the node's state in the local member table, or MEMBER_UP if the table does not list it yet. */

@@ -351,6 +351,11 @@ static void on_must_decode(void *ctx, uint32_t group) {
     files_must_decode(n->files, group);
 }
 
+static bool on_accepts_replica(void *ctx, uint32_t leader) {
+    const struct node *n = ctx;
+    return roster_accepts_replica(n->roster, leader);
+}
+
 static bool on_is_swapping(void *ctx, uint32_t group) {
     struct node *n = ctx;
     return chunks_are_swapping(n->chunks, group);
@@ -564,6 +569,7 @@ static int make_parts(struct node *n) {
                                              .missing_chunks = on_missing_chunks,
                                              .has_lost = on_has_lost,
                                              .is_swapping = on_is_swapping,
+                                             .accepts_replica = on_accepts_replica,
                                              .renewed = on_renewed,
                                              .respond = on_respond,
                                              .respond_for_space = on_respond_for_space,

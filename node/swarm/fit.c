@@ -1,23 +1,24 @@
-/* Fits this node's share to its real space (I22), through the `fit` of its own row. SPACE.md gives the rules. */
+/* Fits this node's share to its real space (I22, I25), through the `fit` of its own row. SPACE.md gives the rules. */
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/count_of.h"
 #include "crypto/minmax.h"
 #include "dht/domains.h"
 #include "node/chunks/repair_progress.h"
+#include "node/groups/placement/rebuild_space.h"
 #include "node/swarm/survey_internal.h"
 
 #define SPACE_BITS 5         /* significant bits of a reported space, so that equal disks report the same */
 #define CHANGE_HOLD_MS 60000 /* for which other programs must have changed the space */
-#define LEARNING_MS 120000   /* for which a larger share counts as new */
+#define DECIDE_MS 30000      /* for which a larger share waits for the routes and the space of the others */
 #define RAISE_HOLD_MS 10000  /* for which more arcs must have fitted */
 #define SWEEP_MS 4000        /* until the chunks of an arc that has left are deleted */
 #define SWEEP_BYTES_PER_MS ((uint64_t)1 << 20) /* A large store takes longer. */
-#define WRITERS_WAIT_MS 20000                  /* on a full disk that is about to give up arcs */
-#define NEWCOMER_MS 2000 /* until a node that has joined knows the routes and the space of the others */
+#define WRITERS_WAIT_MS 20000                  /* on a full disk that is about to hand arcs over */
 #define JUDGE_EVERY_MS 10000
+#define NO_LIMIT UINT64_MAX
 
-#define TARGET_FILL(x) ((x) - (x) / 5)
 #define LAST_PERCENT(x) ((x) - (x) / 100)
 #define CLEARLY_LESS(x) ((x) / 4 * 3)
 #define SOMEWHAT_MORE(x) ((x) + (x) / 8)
@@ -30,11 +31,12 @@ struct fit_look {
     uint64_t now_ms;
     struct node_space disk;
     uint32_t placed;            /* arcs */
-    uint32_t arriving, leaving; /* votes that it has yet to get, and arcs that it has yet to give up */
+    uint32_t arriving, leaving; /* arcs */
+    uint32_t declined;          /* further arcs that it would have without limits */
     uint64_t fitting;           /* arcs of the mean size that reach the target fill */
     bool is_full;
-    bool is_paused; /* an arriving arc waits for space */
-    bool has_new_share;
+    bool is_paused;  /* an arriving arc waits for space */
+    bool is_needed;  /* some arc would be stronger with this node, and a limit prevents that */
     bool is_pressed; /* it is full, or has become nearly full while it ran */
     bool overflows;  /* it has yet to receive a share that does not fit */
 };
@@ -112,6 +114,19 @@ static bool others_have_space(const struct fit_look *look) {
     return SOMEWHAT_MORE(used_bytes) < space_bytes;
 }
 
+/* Weights decide how arcs spread over zones, so a report can weaken them as a limit can. */
+static bool may_report_space(const struct fit_look *look) {
+    struct fit_state *state = &look->roster->fit;
+    if (look->now_ms < state->space_refused_until_ms) {
+        return false;
+    }
+    if (!limit_allows_space(look->survey, space_to_report(look->disk.space_bytes, look->row->capacity))) {
+        state->space_refused_until_ms = look->now_ms + JUDGE_EVERY_MS;
+        return false;
+    }
+    return true;
+}
+
 /* Returns whether the space is settled, so that the limit may follow it. */
 static bool follow_space(const struct fit_look *look) {
     struct fit_state *state = &look->roster->fit;
@@ -128,13 +143,16 @@ static bool follow_space(const struct fit_look *look) {
     if (look->now_ms < state->matched_ms + CHANGE_HOLD_MS && !cannot_wait) {
         return has_grown && (look->is_pressed || look->overflows);
     }
+    const bool needs_relief = (look->is_pressed || look->overflows) && others_have_space(look);
+    if (!(has_grown || needs_relief) || !may_report_space(look)) {
+        return true;
+    }
     if (has_grown) {
         state->fitted = 0; /* That estimate was made for less space. */
-        report_space(look);
-    } else if ((look->is_pressed || look->overflows) && others_have_space(look)) {
+    } else {
         state->yields_until_ms = look->now_ms + WRITERS_WAIT_MS;
-        report_space(look);
     }
+    report_space(look);
     return !state->is_pending;
 }
 
@@ -144,7 +162,6 @@ static void report_limit(const struct fit_look *look, uint64_t arcs) {
     struct member_fit fit = look->row->fit;
     fit.is_limited = arcs < look->survey->arcs;
     fit.arcs_max = fit.is_limited ? (uint32_t)arcs : 0;
-    look->roster->fit.fitted = look->fitting;
     log_event_as(look->roster->params.log, LOG_DISK, LOG_INFO, LOG_FIELDS({"space_bytes", look->disk.space_bytes}),
                  "this node now takes up to %" PRIu64 " arcs of about %" PRIu64 " KiB", MIN(arcs, look->survey->arcs),
                  look->survey->arc_bytes >> 10);
@@ -164,22 +181,23 @@ static uint64_t arcs_to_keep(const struct fit_look *look) {
     return look->placed;
 }
 
-/* A node that still has space judges the limit that it will need, so that writers wait for it once it is full. */
-static enum limit_verdict judge_limit(const struct fit_look *look, uint64_t arcs) {
-    const bool keeps_its_votes = arcs >= look->survey->nodes[look->row->node].votes;
-    const bool may_return_votes = look->has_new_share && !look->survey->has_leaver; /* A rebuild needs every copy. */
-    struct limit_request request = {.arcs = (uint32_t)arcs,
-                                    .arc_bytes = look->survey->arc_bytes,
-                                    .declines_share = look->overflows && (may_return_votes || keeps_its_votes)};
-    if (arcs == look->placed) {
-        request.arcs = look->placed * 3 / 4;
-    }
+/* Returns a limit of at most `arcs`, or else one that only declines further arcs. NO_LIMIT: each would cost a copy. */
+static uint64_t find_safe_limit(const struct fit_look *look, uint64_t arcs) {
+    struct space_survey *s = look->survey;
     if (!look->overflows) {
-        request.arc_bytes += (look->disk.space_bytes - look->disk.used_bytes) / look->placed;
+        const uint64_t growth_bytes = (look->disk.space_bytes - look->disk.used_bytes) / look->placed;
+        return limit_may_fall(s, arcs, s->arc_bytes + growth_bytes) ? arcs : NO_LIMIT;
     }
-    return limit_judge(look->survey, &request);
+    const uint64_t candidates[] = {limit_worth_taking(s, arcs), arcs, look->placed - look->arriving};
+    for (size_t i = 0; i < COUNT_OF(candidates); i++) {
+        if (limit_may_fall(s, candidates[i], s->arc_bytes)) {
+            return candidates[i];
+        }
+    }
+    return NO_LIMIT;
 }
 
+/* A node that still has space judges the limit that it will need, so that writers wait for it once it is full. */
 static void lower_limit(const struct fit_look *look) {
     struct fit_state *state = &look->roster->fit;
     const uint64_t arcs = arcs_to_keep(look);
@@ -191,51 +209,81 @@ static void lower_limit(const struct fit_look *look) {
     }
     const bool is_urgent =
         look->is_full || look->overflows || look->disk.used_bytes >= LAST_PERCENT(look->disk.space_bytes);
-    const bool may_act = is_short && is_urgent && (state->may_yield || (look->overflows && look->has_new_share));
+    const bool may_act = is_short && is_urgent && (state->may_yield || look->placed > state->accepted);
     if (!may_act && state->judged_epoch == epoch && look->now_ms < state->judged_ms + JUDGE_EVERY_MS) {
         return;
     }
     const bool is_settled = state->judged_epoch == epoch; /* The pings of a new member show its space by now. */
-    const enum limit_verdict verdict = judge_limit(look, arcs);
-    state->may_yield = verdict != LIMIT_REFUSED;
+    const uint64_t limit = find_safe_limit(look, is_short ? arcs : (uint64_t)look->placed * 3 / 4);
+    state->may_yield = limit < (look->row->fit.is_limited ? look->row->fit.arcs_max : look->placed);
     state->judged_epoch = epoch;
     state->judged_ms = look->now_ms;
-    if (is_short && state->may_yield && (is_urgent || (verdict == LIMIT_HARMLESS && is_settled))) {
+    if (is_short && state->may_yield && (is_urgent || is_settled)) {
         state->left_ms = look->now_ms;
         state->yields_until_ms = look->now_ms + WRITERS_WAIT_MS;
-        report_limit(look, arcs);
+        state->fitted = look->is_full || look->is_paused ? look->fitting : 0;
+        report_limit(look, limit);
     }
+}
+
+/* Missing copies return as soon as they fit. Other arcs move only once a quarter more fit. */
+static uint64_t arcs_to_offer(const struct fit_look *look) {
+    const uint64_t limit = look->row->fit.arcs_max, fitted = look->roster->fit.fitted;
+    if (look->is_pressed || look->fitting <= fitted + fitted / 4) {
+        return limit;
+    }
+    if (look->is_needed) {
+        return NEARLY_ALL(look->disk.space_bytes) / look->survey->arc_bytes;
+    }
+    return look->fitting > limit + limit / 4 ? look->fitting : limit;
+}
+
+static bool has_idle_limit(const struct fit_look *look) {
+    const uint32_t limit = look->row->fit.arcs_max;
+    if (look->row->role == MEMBER_WITNESS || placement_load(look->roster->placement, look->row->node) != limit) {
+        return true;
+    }
+    return look->placed > limit && look->declined == 0; /* All its arcs have kept their copies despite the limit. */
 }
 
 static void raise_limit(const struct fit_look *look) {
     struct fit_state *state = &look->roster->fit;
-    const uint64_t fitted = MAX(state->fitted, look->row->fit.arcs_max);
-    const bool has_no_effect = look->placed != look->row->fit.arcs_max || look->row->role == MEMBER_WITNESS;
-    const bool more_fit = look->fitting > fitted + fitted / 4 && !look->is_pressed;
-    if (!look->row->fit.is_limited || state->is_pending || !(has_no_effect || more_fit)) {
+    const uint32_t limit = look->row->fit.arcs_max;
+    if (!look->row->fit.is_limited || state->is_pending || !(has_idle_limit(look) || arcs_to_offer(look) > limit)) {
         state->tight_ms = look->now_ms;
-    } else if (look->now_ms >= state->tight_ms + RAISE_HOLD_MS) {
-        state->tight_ms = look->now_ms;
-        report_limit(look, has_no_effect ? UINT64_MAX : look->fitting);
+        return;
+    }
+    if (look->now_ms < state->tight_ms + RAISE_HOLD_MS) {
+        return;
+    }
+    state->tight_ms = look->now_ms;
+    const uint64_t arcs = has_idle_limit(look) ? NO_LIMIT : limit_worth_taking(look->survey, arcs_to_offer(look));
+    if (arcs > limit && limit_may_rise(look->survey, arcs)) {
+        report_limit(look, arcs);
     }
 }
 
 /* ---- looking ----------------------------------------------------------------------------------------------------- */
 
-static void count_moves(struct fit_look *look) {
-    for (uint32_t arc = 0; arc < look->survey->arcs; arc++) {
-        const uint32_t *voters = NULL;
-        const bool votes = route_has_node(groups_route(look->roster->params.groups, arc + 1), look->row->node);
-        bool is_placed = false;
-        for (unsigned k = placement_of(look->roster->placement, arc, &voters); k-- > 0;) {
-            is_placed |= voters[k] == look->row->node;
-        }
-        look->arriving += is_placed && !votes;
-        const uint32_t *learners = NULL;
-        for (unsigned k = placement_learners(look->roster->placement, arc, &learners); k-- > 0;) {
-            is_placed |= learners[k] == look->row->node;
-        }
-        look->leaving += votes && !is_placed;
+static void count_moves(struct fit_look *look, uint32_t arc) {
+    const struct roster *r = look->roster;
+    const uint32_t self = look->row->node;
+    const struct arc_nodes goal = groups_goal(r->params.groups, arc + 1);
+    const bool votes = route_has_node(groups_route(r->params.groups, arc + 1), self);
+    if (arc_nodes_has_voter(goal, self)) {
+        look->arriving += !votes;
+        return;
+    }
+    if (arc_nodes_has_learner(goal, self)) {
+        look->arriving += !survey_has_replica(r, arc);
+        return;
+    }
+    look->leaving += votes;
+
+    const struct arc_nodes unlimited = placement_without_limits(r->placement, arc);
+    if (arc_nodes_has_voter(unlimited, self) || arc_nodes_has_learner(unlimited, self)) {
+        look->declined++;
+        look->is_needed |= !strength_reaches(strength_of(r->members, goal), strength_of(r->members, unlimited));
     }
 }
 
@@ -244,25 +292,20 @@ static void measure(struct fit_look *look) {
     look->disk = look->survey->nodes[look->row->node].disk;
     look->placed = look->survey->nodes[look->row->node].placed;
     look->fitting = TARGET_FILL(look->disk.space_bytes) / look->survey->arc_bytes;
-    count_moves(look);
+    for (uint32_t arc = 0; arc < look->survey->arcs; arc++) {
+        count_moves(look, arc);
+    }
 
     const bool is_nearly_full = look->disk.used_bytes >= NEARLY_ALL(look->disk.space_bytes);
     state->had_space |= !is_nearly_full || look->row->fit.is_limited;
     look->is_pressed = look->is_full || (is_nearly_full && state->had_space);
 
-    if (look->placed > state->placed) {
-        state->learns_until_ms = look->now_ms + LEARNING_MS;
-    }
-    state->placed = look->placed;
-    look->has_new_share = look->now_ms < state->learns_until_ms;
-    const bool is_new_learner = look->has_new_share && look->survey->nodes[look->row->node].votes == 0;
-    const bool is_too_much = look->is_full || look->placed * look->survey->arc_bytes > look->disk.space_bytes;
-    look->overflows = (look->arriving > 0 || is_new_learner) && is_too_much;
     if (look->arriving > 0) {
         struct repair_progress progress;
         chunks_repair_progress(look->roster->params.chunks, &progress);
         look->is_paused = progress.paused_arcs > 0;
-        look->overflows |= look->is_paused;
+        const bool is_too_much = look->placed * look->survey->arc_bytes > rebuild_space_of(0, look->disk.space_bytes);
+        look->overflows = look->is_full || look->is_paused || is_too_much;
     }
     if (look->leaving > 0) {
         state->left_ms = look->now_ms;
@@ -282,6 +325,7 @@ static void adjust(struct fit_look *look) {
     } else if (look->survey->is_complete && follow_space(look)) {
         lower_limit(look);
         raise_limit(look);
+        state->accepted = state->is_pending ? 0 : look->placed;
     } else {
         state->may_yield = false;
     }
@@ -293,7 +337,7 @@ static bool lacks_only_metadata_space(const struct roster *r) {
     return space.metadata_size_bytes > 0 && space.metadata_free_bytes == 0 && space.usable_bytes == 0;
 }
 
-/* The disk may be full before the first look has decided whether to give up arcs. */
+/* The disk may be full before the first look has decided whether to hand arcs over. */
 void fit_start(struct roster *r) {
     chunks_set_yielding(r->params.chunks, groups_has_feature(r->params.groups, FEATURE_REAL_SPACE));
 }
@@ -311,9 +355,7 @@ void fit_run(struct roster *r) {
     }
     if (!state->has_begun) {
         *state = (struct fit_state){.has_begun = true, .capacity = r->own.capacity};
-        state->placed = r->joining.active != 0 ? 0 : placement_load(r->placement, r->swarm.self);
-        state->matched_ms = state->tight_ms = state->left_ms = state->free_ms = look.now_ms;
-        state->yields_until_ms = r->joining.active != 0 ? look.now_ms + NEWCOMER_MS : 0;
+        state->matched_ms = state->tight_ms = state->left_ms = state->free_ms = state->accepted_ms = look.now_ms;
     }
 
     state->is_pending = state->is_pending && !member_fit_equal(fit_wanted(r), look.row->fit);
@@ -328,9 +370,53 @@ void fit_run(struct roster *r) {
         state->may_yield = false;
     }
 
+    if (placement_load(r->placement, r->swarm.self) <= state->accepted) {
+        state->accepted_ms = look.now_ms;
+    }
     if (!look.is_full) {
         state->free_ms = look.now_ms;
     }
     const bool may_yield = state->may_yield && look.now_ms < state->free_ms + WRITERS_WAIT_MS;
     chunks_set_yielding(r->params.chunks, may_yield || look.now_ms < state->yields_until_ms);
+}
+
+/* ---- new replicas ------------------------------------------------------------------------------------------------ */
+
+/* This needs no routes. The others have held at least their present loads, so it overestimates the arcs. */
+static bool clearly_fits(const struct roster *r, const struct member *own, uint32_t arcs) {
+    const uint64_t arc_bytes_max = TARGET_FILL(survey_space_of(r, own).space_bytes) / arcs;
+    bool has_measure = false;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        const struct node_space disk = survey_space_of(r, row);
+        const uint32_t load = placement_load(r->placement, row->node);
+        if (row == own || load == 0 || !disk.is_measured) {
+            continue;
+        }
+        if (survey_data_bytes(row, disk.used_bytes) / load > arc_bytes_max) {
+            return false;
+        }
+        has_measure = true;
+    }
+    return has_measure && groups_disk_state(r->params.groups) != DISK_FULL;
+}
+
+bool roster_accepts_replica(const struct roster *r, uint32_t leader) {
+    const struct fit_state *state = &r->fit;
+    const struct member *row = members_find(r->members, r->swarm.self);
+    if (!row || !groups_has_feature(r->params.groups, FEATURE_REAL_SPACE)) {
+        return true;
+    }
+    if (row->state == MEMBER_JOINING) {
+        return clearly_fits(r, row, UINT32_C(1) << r->swarm.settings.bits);
+    }
+    const struct peer_ping *ping = peers_last_ping(r->params.peers, leader);
+    if (row->fit.is_limited && ping && ping->epoch < row->changed) {
+        return false; /* The leader may not know the limit yet. */
+    }
+    const uint32_t load = placement_load(r->placement, row->node);
+    if (load <= state->accepted || clearly_fits(r, row, load)) {
+        return true;
+    }
+    return state->has_begun && !state->is_pending && clock_now_ms(r->params.clock) >= state->accepted_ms + DECIDE_MS;
 }

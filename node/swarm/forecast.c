@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "crypto/minmax.h"
+#include "dht/domains.h"
 #include "node/groups/health/coded.h"
 #include "node/groups/placement/rebuild_space.h"
 #include "node/swarm/survey_internal.h"
@@ -402,8 +403,8 @@ void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
         if (fact->kind != FACT_USABLE || fact->node > MEMBERS_MAX || loads[fact->node].after == 0) {
             continue;
         }
-        if (is_at_limit(r, members_find(r->members, fact->node))) {
-            continue; /* It gives up arcs as they grow. */
+        if (is_at_limit(r, members_find(r->members, fact->node)) && placement_short_arcs(r->placement) == 0) {
+            continue; /* Other nodes take over its arcs as they grow. */
         }
         const uint64_t bytes =
             multiply_saturating(arc_growth(facts, fact, loads), UINT64_C(1) << r->swarm.settings.bits);
@@ -508,6 +509,17 @@ void forecast_add_host_loss(const struct roster *r, struct facts *facts) {
         (void)add_loss_of(r, largest_host(r, loads, largest), loads, facts);
     }
     free(loads);
+}
+
+uint32_t forecast_crowded_arcs(const struct roster *r) {
+    uint32_t count = 0;
+    for (uint32_t arc = 0; arc < UINT32_C(1) << r->swarm.settings.bits; arc++) {
+        const struct arc_nodes goal = groups_goal(r->params.groups, arc + 1);
+        const struct arc_nodes unlimited = placement_without_limits(r->placement, arc);
+        count += domains_strength(r->members, DOMAIN_HOST, goal.voters, goal.voter_count) <
+                 domains_strength(r->members, DOMAIN_HOST, unlimited.voters, unlimited.voter_count);
+    }
+    return count;
 }
 
 static const char *zone_of(const struct roster *r, uint32_t node) {

@@ -119,13 +119,14 @@ struct fit_state {
     bool has_matched; /* the reported space has been about right at some time since the start */
     bool may_yield;   /* a limit would help, as judged at this epoch and time */
     uint64_t judged_epoch, judged_ms;
-    uint64_t fitted;     /* the arcs that seemed to fit when the limit was set */
-    uint32_t placed;     /* arcs, at the last look */
-    uint64_t matched_ms; /* the real space was near the reported one */
-    uint64_t tight_ms;   /* there was no reason to raise the limit */
-    uint64_t left_ms;    /* an arc was leaving */
-    uint64_t free_ms;    /* the disk was not full */
-    uint64_t yields_until_ms, learns_until_ms;
+    uint64_t fitted;      /* the arcs that seemed to fit when the space ran out */
+    uint32_t accepted;    /* arcs of the last share that it has not declined */
+    uint64_t accepted_ms; /* the share was no larger than that */
+    uint64_t matched_ms;  /* the real space was near the reported one */
+    uint64_t tight_ms;    /* there was no reason to raise the limit */
+    uint64_t left_ms;     /* an arc was leaving */
+    uint64_t free_ms;     /* the disk was not full */
+    uint64_t yields_until_ms, space_refused_until_ms;
 };
 
 struct roster {
@@ -351,6 +352,7 @@ int forecast_hosts(const struct roster *r, const struct facts *hosts, struct for
 void forecast_add_files_fit(const struct roster *r, struct facts *facts); /* from its USABLE facts */
 void forecast_add_small_disks(const struct roster *r, struct facts *out);
 void forecast_add_zone_loss(const struct roster *r, struct facts *out);
+uint32_t forecast_crowded_arcs(const struct roster *r); /* Limits make these survive fewer lost hosts. */
 void forecast_add_host_loss(const struct roster *r, struct facts *facts); /* from its USABLE facts */
 uint64_t forecast_replica_bytes(const struct roster *r);                  /* the mean size of a replica; 0: unknown */
 

@@ -20,6 +20,7 @@ struct layout_candidate {
 struct layout_candidates {
     struct layout_candidate all[CANDIDATES_MAX]; /* the present layout is the first */
     unsigned count;
+    bool is_outgrown;    /* the present layout */
     uint64_t most_bytes; /* the most disk space that one with a second copy can fill */
 };
 
@@ -114,13 +115,22 @@ static uint64_t copy_bytes(const struct space_survey *s) {
     return bytes;
 }
 
-/* A new layout must leave room to grow. Equal disks that are full need more space, not fewer copies. */
+/* Whether a small disk is the obstacle. Equal disks that are full need more space, not fewer copies. */
+static bool is_outgrown(const struct space_survey *s, const struct layout_outlook *now, uint64_t total_bytes) {
+    if (placement_short_arcs(s->roster->placement) > 0) {
+        return true;
+    }
+    const bool is_full = copy_bytes(s) >= NEARLY_ALL(now->holds_bytes);
+    return is_full && filled_bytes(now) < total_bytes / 4 * 3;
+}
+
+/* A new layout must leave room to grow. */
 static const struct layout_candidate *find_better(const struct space_survey *s, const struct layout_candidates *list) {
     const struct layout_outlook *now = &list->all[0].outlook;
     const struct layout_candidate *best = NULL;
     const uint64_t stored_bytes = copy_bytes(s);
     unsigned most = merits_of(list, now);
-    if (placement_short_arcs(s->roster->placement) == 0) {
+    if (!list->is_outgrown) {
         most |= MERIT_FITS;
     }
     for (const struct layout_candidate *other = list->all + 1; other < list->all + list->count; other++) {
@@ -163,8 +173,9 @@ static void add_better(struct space_survey *s, struct facts *facts) {
     const uint64_t total_bytes = divide_file_systems(s, facts);
     add_candidate(s, (struct swarm_layout){.replicas = table_replicas(s->roster).count}, &list);
     const struct layout_outlook *now = &list.all[0].outlook;
-    const bool has_all_merits = now->voters >= TOLERANT_VOTERS && filled_bytes(now) >= total_bytes / 2 &&
-                                placement_short_arcs(s->roster->placement) == 0;
+    list.is_outgrown = is_outgrown(s, now, total_bytes);
+    const bool has_all_merits =
+        now->voters >= TOLERANT_VOTERS && filled_bytes(now) >= total_bytes / 2 && !list.is_outgrown;
     if (now->copies == 0 || has_all_merits) {
         return;
     }

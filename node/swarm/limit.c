@@ -1,76 +1,76 @@
-/* Judges a limit on this node's arcs by trying it in a copy of the member table. SPACE.md gives the rules. */
+/* Judges a change of this node's limit or reported space by trying it in a copy of the member table (I25). SPACE.md
+ * gives the rules. */
 #include "crypto/minmax.h"
 #include "node/swarm/survey_internal.h"
 
-#define ROUNDS_MAX 8   /* of one trial; each costs a placement */
-#define FOUNDERS_MAX 7 /* Each of the oldest members costs a placement too. */
-#define SAFE_COPIES 2  /* A witness may replace any further one. */
+#define ROUNDS_MAX 8 /* of one trial; each costs a placement */
 
-#define CLEARLY_MORE(x) ((x) + (x) / 3)
+/* ---- comparing placements ---------------------------------------------------------------------------------------- */
 
-/* ---- the weakest arc --------------------------------------------------------------------------------------------- */
-
-/* A file has chunks in many arcs, so each field is the least of any arc. */
-struct arc_strength {
-    unsigned voters, copies;
-    unsigned beyond_host, beyond_zone; /* the voters that remain if one fails */
-};
-
-static const struct arc_strength strongest = {ROUTE_NODES_MAX, SAFE_COPIES, ROUTE_NODES_MAX, ROUTE_NODES_MAX};
-
-static void include_arc(const struct roster *r, const uint32_t *voters, unsigned count, struct arc_strength *least) {
-    unsigned copies = 0;
-    for (unsigned i = 0; i < count; i++) {
-        unsigned beyond_host = 0, beyond_zone = 0;
-        for (unsigned k = 0; k < count; k++) {
-            beyond_host += !members_in_domain(r->members, (struct member_domain){voters[i], DOMAIN_HOST}, voters[k]);
-            beyond_zone += groups_zones_differ(r->params.groups, voters[i], voters[k]);
+/* A lost or draining voter counts too, because its copy must be replaced. */
+static struct arc_strength strength_to_keep(const struct roster *r, uint32_t arc) {
+    const struct route *route = groups_route(r->params.groups, arc + 1);
+    const struct arc_nodes placed = placement_nodes(r->placement, arc);
+    uint32_t learners[PLACEMENT_REPLICAS_MAX];
+    struct arc_nodes present = {.voters = route->nodes, .voter_count = route->count, .learners = learners};
+    for (unsigned i = 0; i < placed.learner_count; i++) {
+        if (placed.learners[i] != r->swarm.self || survey_has_replica(r, arc)) {
+            learners[present.learner_count++] = placed.learners[i];
         }
-        least->beyond_host = MIN(least->beyond_host, beyond_host);
-        least->beyond_zone = MIN(least->beyond_zone, beyond_zone);
-        copies += !groups_is_witness(r->params.groups, voters[i]);
     }
-    least->voters = MIN(least->voters, count);
-    least->copies = MIN(least->copies, copies);
+    return strength_min(strength_of(r->members, present), strength_of(r->members, placed));
 }
 
-static struct arc_strength strength_of(const struct space_survey *s, const struct placement *placement) {
-    struct arc_strength least = strongest;
+static bool keeps_every_arc(const struct space_survey *s, const struct placement *trial) {
     for (uint32_t arc = 0; arc < s->arcs; arc++) {
-        const uint32_t *voters = NULL;
-        const unsigned count = placement_of(placement, arc, &voters);
-        include_arc(s->roster, voters, count, &least);
+        const struct arc_strength strength = strength_of(s->roster->members, placement_nodes(trial, arc));
+        if (!strength_reaches(strength, strength_to_keep(s->roster, arc))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A file has chunks in many arcs, so it survives no more than this. */
+static struct arc_strength weakest_of(const struct space_survey *s, const struct placement *placement) {
+    struct arc_strength least = strength_of(s->roster->members, placement_nodes(placement, 0));
+    for (uint32_t arc = 1; arc < s->arcs; arc++) {
+        least = strength_min(least, strength_of(s->roster->members, placement_nodes(placement, arc)));
     }
     return least;
 }
 
-static void include_routes(const struct space_survey *s, struct arc_strength *least) {
-    for (uint32_t arc = 0; arc < s->arcs; arc++) {
-        const struct route *route = groups_route(s->roster->params.groups, arc + 1);
-        include_arc(s->roster, route->nodes, route->count, least);
+static bool is_gain(struct arc_strength after, struct arc_strength before) {
+    if (after.copies[DOMAIN_NODE] > before.copies[DOMAIN_NODE]) {
+        return true;
     }
-}
-
-static struct arc_strength weaker_of(struct arc_strength a, struct arc_strength b) {
-    return (struct arc_strength){MIN(a.voters, b.voters), MIN(a.copies, b.copies), MIN(a.beyond_host, b.beyond_host),
-                                 MIN(a.beyond_zone, b.beyond_zone)};
-}
-
-static bool reaches(struct arc_strength strength, struct arc_strength floor) {
-    if (strength.beyond_host < floor.beyond_host || strength.beyond_zone < floor.beyond_zone) {
-        return false;
-    }
-    return strength.voters >= floor.voters && strength.copies >= floor.copies;
+    return strength_reaches(after, before) && !strength_reaches(before, after);
 }
 
 /* ---- trials ------------------------------------------------------------------------------------------------------ */
 
-static bool is_nearly_full(const struct surveyed_node *node) {
-    return node->disk.used_bytes >= NEARLY_ALL(node->disk.space_bytes);
+/* Returns this node's fit in the trial. */
+static struct member_fit *begin_trial(struct space_survey *s) {
+    const struct roster *r = s->roster;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        s->nodes[row->node].trial = row->fit;
+    }
+    return &s->nodes[r->swarm.self].trial;
+}
+
+static struct placement *place_trial(const struct space_survey *s) {
+    return survey_place(s, (struct swarm_layout){.replicas = table_replicas(s->roster).count, .is_trial = true});
+}
+
+static void set_limit(const struct space_survey *s, struct member_fit *fit, uint64_t arcs) {
+    fit->is_limited = arcs < s->arcs;
+    fit->arcs_max = (uint32_t)MIN(arcs, s->arcs);
 }
 
 static uint64_t arcs_that_fit(const struct surveyed_node *node, uint64_t arc_bytes) {
-    return is_nearly_full(node) ? 0 : NEARLY_ALL(node->disk.space_bytes) / arc_bytes;
+    const uint64_t usable_bytes = NEARLY_ALL(node->disk.space_bytes);
+    return node->disk.used_bytes >= usable_bytes ? node->votes : MAX(usable_bytes / arc_bytes, node->votes);
 }
 
 /* Gives each other node that could not receive its load the limit that it would set in turn. Returns their number. */
@@ -78,169 +78,110 @@ static uint32_t limit_overloaded(struct space_survey *s, const struct placement 
     uint32_t count = 0;
     for (uint32_t number = 1; number < s->size; number++) {
         struct surveyed_node *node = &s->nodes[number];
-        const uint64_t most = MAX(arcs_that_fit(node, arc_bytes), node->votes);
+        const uint64_t most = MAX(arcs_that_fit(node, arc_bytes), node->learned);
         if (number != s->roster->swarm.self && placement_load(placement, number) > most) {
-            node->trial = (struct member_fit){.is_limited = true, .arcs_max = (uint32_t)most};
+            set_limit(s, &node->trial, most);
             count++;
         }
     }
     return count;
 }
 
-/* Whether the arcs keep the strength `floor` with the limit, on nodes that have the space for them. */
-static bool try_limit(struct space_survey *s, const struct limit_request *request, struct arc_strength floor) {
-    const struct roster *r = s->roster;
-    const struct swarm_layout layout = {.replicas = table_replicas(r).count, .has_limits = true};
-    for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *row = members_at(r->members, i);
-        s->nodes[row->node].trial = row->fit;
-        s->nodes[row->node].is_omitted = false;
-    }
-    s->nodes[r->swarm.self].trial = (struct member_fit){.is_limited = true, .arcs_max = request->arcs};
-
+bool limit_may_fall(struct space_survey *s, uint64_t arcs, uint64_t arc_bytes) {
+    const bool gives_up_nothing = s->own_replicas == 0 && !s->has_leaver;
+    set_limit(s, begin_trial(s), arcs);
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        struct placement *placement = survey_place(s, layout);
-        if (!placement) {
+        struct placement *trial = place_trial(s);
+        if (!trial) {
             return false;
         }
-        const bool is_void = placement_load(placement, r->swarm.self) > request->arcs;
-        const bool holds = !is_void && reaches(strength_of(s, placement), floor);
-        const uint32_t overloaded = limit_overloaded(s, placement, request->arc_bytes);
-        placement_free(placement);
-        if (!holds || overloaded == 0) {
+        const bool is_void = placement_load(trial, s->roster->swarm.self) > arcs;
+        const bool holds = !is_void && (gives_up_nothing || keeps_every_arc(s, trial));
+        const uint32_t overloaded = limit_overloaded(s, trial, arc_bytes);
+        placement_free(trial);
+        if (!holds || gives_up_nothing || overloaded == 0) {
             return holds;
         }
     }
     return false;
 }
 
-/* ---- the older members ------------------------------------------------------------------------------------------- */
-
-static bool is_ample(const struct surveyed_node *node, uint32_t load, uint64_t arc_bytes) {
-    return load > 0 && node->disk.space_bytes / load > CLEARLY_MORE(arc_bytes);
-}
-
-static uint64_t free_bytes_of(const struct surveyed_node *node) {
-    return saturating_sub(node->disk.space_bytes, node->disk.used_bytes);
-}
-
-/* The most that clients can store on one node before this node looks again. */
-static uint64_t burst_bytes_of(const struct space_survey *s) {
-    uint64_t most = 0;
-    for (uint32_t node = 1; node < s->size; node++) {
-        if (s->nodes[node].placed > 0) {
-            most = MAX(most, free_bytes_of(&s->nodes[node]));
-        }
-    }
-    return MIN(most, BURST_BYTES);
-}
-
-/* A witness stores every chunk that a full voter refuses, so one burst of writes can fill it. */
-static bool is_soon_full(const struct space_survey *s, uint32_t node, uint64_t arc_bytes, uint64_t burst_bytes) {
-    const struct surveyed_node *voter = &s->nodes[node];
-    if (groups_is_witness(s->roster->params.groups, node)) {
-        return is_nearly_full(voter) || free_bytes_of(voter) < burst_bytes;
-    }
-    if (node < s->roster->swarm.self && is_ample(voter, voter->placed, arc_bytes)) {
-        return false; /* The arcs would still need it, so its lack of space is no reason to drop a voter. */
-    }
-    return arcs_that_fit(voter, arc_bytes) < voter->placed;
-}
-
-/* Whether this node votes in an arc that has no majority of steady voters or witnesses with space once it is full. */
-static bool stops_writes(const struct space_survey *s, uint64_t arc_bytes) {
-    const uint32_t self = s->roster->swarm.self;
-    const uint64_t burst_bytes = burst_bytes_of(s);
-    for (uint32_t arc = 0; arc < s->arcs; arc++) {
-        const uint32_t *voters = NULL;
-        const unsigned count = placement_of(s->roster->placement, arc, &voters);
-        unsigned full = 0;
-        for (unsigned k = 0; k < count; k++) {
-            const bool is_full = is_soon_full(s, voters[k], arc_bytes, burst_bytes);
-            const bool may_sleep = groups_member_role(s->roster->params.groups, voters[k]) == MEMBER_PART_TIME;
-            full += voters[k] == self || is_full || may_sleep;
-        }
-        if (2 * full >= count && groups_places(s->roster->params.groups, arc + 1, self)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Whether the members up to `last` could by themselves store clearly more. If so, returns the strength of their arcs.
- */
-static bool assess_older(struct space_survey *s, uint32_t last, uint64_t arc_bytes, struct arc_strength *out) {
-    for (uint32_t node = 1; node < s->size; node++) {
-        s->nodes[node].is_omitted = node > last;
-    }
-    struct placement *placement = survey_place(s, (struct swarm_layout){.replicas = table_replicas(s->roster).count});
-    if (!placement) {
+static bool is_safe_trial(const struct space_survey *s) {
+    struct placement *trial = place_trial(s);
+    if (!trial) {
         return false;
     }
-    bool is_writable = true;
-    for (uint32_t arc = 0; arc < s->arcs && is_writable; arc++) {
-        const uint32_t *voters = NULL;
-        const unsigned count = placement_of(placement, arc, &voters);
-        unsigned ample = 0;
-        for (unsigned k = 0; k < count; k++) {
-            ample += is_ample(&s->nodes[voters[k]], placement_load(placement, voters[k]), arc_bytes);
-        }
-        is_writable = 2 * ample > count;
-    }
-    *out = strength_of(s, placement);
-    placement_free(placement);
-    return is_writable;
+    const bool is_safe =
+        keeps_every_arc(s, trial) || is_gain(weakest_of(s, trial), weakest_of(s, s->roster->placement));
+    placement_free(trial);
+    return is_safe;
 }
 
-/* Whether the limit returns the arcs to a state that they had, or would have, before a later member joined (I22). */
-static bool undoes_join(struct space_survey *s, const struct limit_request *request, struct arc_strength now) {
+bool limit_may_rise(struct space_survey *s, uint64_t arcs) {
+    set_limit(s, begin_trial(s), arcs);
+    return is_safe_trial(s);
+}
+
+/* Nodes that fill up together also report together, so the change must be safe with their reports too. */
+bool limit_allows_space(struct space_survey *s, uint64_t space) {
     const struct roster *r = s->roster;
-    const bool may_drop_voters = !s->has_leaver && stops_writes(s, request->arc_bytes);
-    unsigned tried = 0;
-    for (uint32_t last = 1; last < r->swarm.self; last++) {
-        const struct member *row = members_find(r->members, last);
-        struct arc_strength floor;
-        const bool is_founder = row && member_serves(row) && tried < FOUNDERS_MAX;
-        tried += is_founder;
-        if (!(is_founder || last == r->swarm.self - 1) || !assess_older(s, last, request->arc_bytes, &floor)) {
-            continue;
-        }
-        floor = weaker_of(floor, now);
-        if (!may_drop_voters) {
-            floor.voters = now.voters;
-        }
-        if (try_limit(s, request, floor)) {
-            return true;
+    begin_trial(s)->space = space;
+    if (!is_safe_trial(s)) {
+        return false;
+    }
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        struct member row = *members_at(r->members, i);
+        if (row.node != r->swarm.self && !groups_zones_differ(r->params.groups, row.node, r->swarm.self)) {
+            survey_anticipate(r, &row);
+            s->nodes[row.node].trial = row.fit;
         }
     }
-    return false;
+    return is_safe_trial(s);
 }
 
-/* ---- the judgement ----------------------------------------------------------------------------------------------- */
+/* ---- a part of a share ------------------------------------------------------------------------------------------- */
 
-/* A learner stops no write, so it keeps a complete share that the replica count asks for. */
-static bool is_needed_learner(const struct space_survey *s, struct arc_strength now) {
+/* The weakest arc if this node took `arcs`, and every other node with a limit took all that it has the space for. */
+static struct arc_strength weakest_with(struct space_survey *s, uint64_t arcs) {
+    struct member_fit *own = begin_trial(s);
+    for (struct surveyed_node *node = s->nodes; node < s->nodes + s->size; node++) {
+        if (node->trial.is_limited) {
+            set_limit(s, &node->trial, arcs_that_fit(node, s->arc_bytes));
+        }
+    }
+    set_limit(s, own, arcs);
+    struct placement *trial = place_trial(s);
+    if (!trial) {
+        return (struct arc_strength){0};
+    }
+    const struct arc_strength weakest = weakest_of(s, trial);
+    placement_free(trial);
+    return weakest;
+}
+
+/* The size of a replica by the time that the nodes without a limit are full. */
+static uint64_t final_arc_bytes(const struct space_survey *s) {
     const struct roster *r = s->roster;
-    for (uint32_t arc = 0; arc < s->arcs; arc++) {
-        if (groups_places(r->params.groups, arc + 1, r->swarm.self)) {
-            return false;
+    uint64_t bytes = s->arc_bytes;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        const struct surveyed_node *node = &s->nodes[row->node];
+        if (member_keeps_data(row) && !row->fit.is_limited && node->votes > 0 && row->node != r->swarm.self) {
+            bytes = MAX(bytes, node->disk.space_bytes / node->votes);
         }
     }
-    return now.voters < table_replicas(r).count && !members_find(r->members, r->swarm.self)->fit.is_limited;
+    return bytes;
 }
 
-enum limit_verdict limit_judge(struct space_survey *s, const struct limit_request *request) {
-    struct arc_strength now = strength_of(s, s->roster->placement);
-    if (request->declines_share) {
-        include_routes(s, &now);
-    } else if (is_needed_learner(s, now)) {
-        return LIMIT_REFUSED;
+uint64_t limit_worth_taking(struct space_survey *s, uint64_t fitting) {
+    const struct surveyed_node *own = &s->nodes[s->roster->swarm.self];
+    const uint64_t lasting = TARGET_FILL(own->disk.space_bytes) / final_arc_bytes(s);
+    if (fitting <= lasting) {
+        return fitting;
     }
-    if (try_limit(s, request, now)) {
-        return LIMIT_HARMLESS;
+    const struct arc_strength weakest = weakest_with(s, fitting);
+    if (strength_reaches(weakest, weakest_with(s, s->arcs)) || is_gain(weakest, weakest_with(s, lasting))) {
+        return fitting;
     }
-    if (undoes_join(s, request, now)) {
-        return LIMIT_UNDOES_JOIN;
-    }
-    return LIMIT_REFUSED;
+    return lasting;
 }

@@ -103,6 +103,8 @@ void roster_readdress(struct roster *r, const char *addr);
 void roster_follow_disk(struct roster *r);
 
 uint32_t roster_self(const struct roster *r);
+/* False while this node has yet to decide on a share that may not fit, because it cannot give a copy back (I25). */
+bool roster_accepts_replica(const struct roster *r, uint32_t leader);
 const struct members *roster_members(const struct roster *r);
 const struct node_versions *roster_versions(const struct roster *r); /* of this node */
 /* An unreachable member and one with a full disk, other than those of `except`; 0: there is none. */

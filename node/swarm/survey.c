@@ -42,13 +42,32 @@ uint64_t survey_data_bytes(const struct member *row, uint64_t used_bytes) {
     return saturating_sub(used_bytes, disk_budget_segment(row->capacity));
 }
 
-static void count_votes(struct space_survey *s) {
+bool survey_has_replica(const struct roster *r, uint32_t arc) {
+    struct groups_summary summary;
+    groups_summary(r->params.groups, arc + 1, &summary);
+    return summary.raft != NULL;
+}
+
+static struct surveyed_node *node_of(struct space_survey *s, uint32_t node) {
+    return &s->nodes[node < s->size ? node : 0];
+}
+
+static void count_replicas(struct space_survey *s) {
     const struct groups *g = s->roster->params.groups;
     for (uint32_t arc = 0; arc < s->arcs; arc++) {
         const struct route *route = groups_route(g, arc + 1);
+        const struct arc_nodes goal = groups_goal(g, arc + 1);
         s->is_complete &= route->count > 0;
+        s->own_replicas += survey_has_replica(s->roster, arc);
         for (unsigned k = 0; k < route->count; k++) {
-            s->nodes[route->nodes[k] < s->size ? route->nodes[k] : 0].votes++;
+            node_of(s, route->nodes[k])->votes++;
+        }
+        for (unsigned k = 0; k < goal.voter_count; k++) {
+            node_of(s, goal.voters[k])->placed++;
+        }
+        for (unsigned k = 0; k < goal.learner_count; k++) {
+            node_of(s, goal.learners[k])->placed++;
+            node_of(s, goal.learners[k])->learned++;
         }
     }
 }
@@ -62,9 +81,12 @@ static void measure_members(struct space_survey *s) {
         const struct member *row = members_at(r->members, i);
         struct surveyed_node *node = &s->nodes[row->node];
         node->disk = survey_space_of(r, row);
-        node->placed = placement_load(r->placement, row->node);
         s->has_leaver |= node->votes > 0 && !member_serves(row);
-        if (node->votes == 0 || !node->disk.is_measured || groups_is_witness(r->params.groups, row->node)) {
+        if (groups_is_witness(r->params.groups, row->node)) {
+            node->placed = node->learned = 0;
+            continue;
+        }
+        if (node->votes == 0 || !node->disk.is_measured) {
             continue;
         }
         const uint64_t data_bytes = survey_data_bytes(row, node->disk.used_bytes);
@@ -94,7 +116,7 @@ struct space_survey *survey_new(const struct roster *r) {
     }
     *s = (struct space_survey){
         .roster = r, .arcs = UINT32_C(1) << r->swarm.settings.bits, .is_complete = true, .size = last + 1};
-    count_votes(s);
+    count_replicas(s);
     measure_members(s);
     return s;
 }
@@ -106,9 +128,10 @@ static int fill_table(const struct space_survey *s, struct swarm_layout layout, 
     bool has_data_node = false;
     for (size_t i = 0; i < members_count(now); i++) {
         struct member row = *members_at(now, i);
-        row.fit.is_limited = layout.has_limits && s->nodes[row.node].trial.is_limited;
-        row.fit.arcs_max = s->nodes[row.node].trial.arcs_max;
-        if (!layout.has_limits) {
+        if (layout.is_trial) {
+            row.fit = s->nodes[row.node].trial;
+        } else {
+            row.fit.is_limited = false;
             survey_anticipate(s->roster, &row);
         }
         if (row.node == layout.node) {

@@ -6,6 +6,7 @@
 
 #define BURST_BYTES ((uint64_t)1 << 30) /* Clients may write this much between two looks. */
 #define NEARLY_ALL(x) ((x) - (x) / 10)
+#define TARGET_FILL(x) ((x) - (x) / 5)
 
 struct node_space {
     uint64_t used_bytes;
@@ -17,21 +18,24 @@ bool survey_has_shrunk(const struct member *row, struct node_space disk); /* cle
 /* Gives a copy of a row the space that its node would report as soon as its share did not fit. */
 void survey_anticipate(const struct roster *r, struct member *row);
 uint64_t survey_data_bytes(const struct member *row, uint64_t used_bytes); /* without the file of an empty journal */
+bool survey_has_replica(const struct roster *r, uint32_t arc);             /* on this node, complete or not */
 
 struct surveyed_node {
     struct node_space disk;
     uint32_t votes;          /* arcs, by their routes */
-    uint32_t placed;         /* arcs whose data the placement gives it */
+    uint32_t placed;         /* arcs whose data their goals give it */
+    uint32_t learned;        /* those of them without a vote */
     bool is_omitted;         /* an input of survey_place */
-    struct member_fit trial; /* another one; only its limit counts */
+    struct member_fit trial; /* another one */
 };
 
 struct space_survey {
     const struct roster *roster;
     uint32_t arcs;
-    uint64_t arc_bytes; /* the mean size of a replica; at least 1 */
-    bool is_complete;   /* every arc has a route, and `arc_bytes` is measured */
-    bool has_leaver;    /* a voter is draining, out or gone */
+    uint64_t arc_bytes;    /* the mean size of a replica; at least 1 */
+    bool is_complete;      /* every arc has a route, and `arc_bytes` is measured */
+    bool has_leaver;       /* a voter is draining, out or gone */
+    uint32_t own_replicas; /* arcs on this node, complete or not */
     uint32_t size;
     struct surveyed_node nodes[]; /* by number; 0 collects the unknown ones */
 };
@@ -43,7 +47,7 @@ struct swarm_layout {
     uint32_t replicas;
     uint32_t node; /* gets `role`; 0: none */
     enum member_role role;
-    bool has_limits; /* those of `trial`, with the reported spaces; otherwise none, with the anticipated spaces */
+    bool is_trial; /* with the fits in `trial`; otherwise with the anticipated spaces and no limits */
 };
 /* NULL: no member other than a witness serves, or memory is short. The caller frees the result. */
 struct placement *survey_place(const struct space_survey *s, struct swarm_layout layout);
@@ -56,17 +60,13 @@ struct layout_outlook {
 /* All fields are 0 if survey_place fails. */
 struct layout_outlook survey_assess(const struct space_survey *s, struct swarm_layout layout);
 
-/* limit.c */
-struct limit_request {
-    uint32_t arcs;       /* that this node would keep */
-    uint64_t arc_bytes;  /* the size of a replica by the time that it is full; at least 1 */
-    bool declines_share; /* it has yet to receive the other arcs */
-};
-enum limit_verdict {
-    LIMIT_REFUSED,
-    LIMIT_HARMLESS,   /* the weakest arc gets no weaker */
-    LIMIT_UNDOES_JOIN /* it gets weaker, but not weaker than with only older members */
-};
-enum limit_verdict limit_judge(struct space_survey *s, const struct limit_request *request);
+/* limit.c. Each function costs several placements. The first three return whether stored data stays as safe (I25). */
+/* `arc_bytes` is the size of a replica by the time that this node is full; at least 1. */
+bool limit_may_fall(struct space_survey *s, uint64_t arcs, uint64_t arc_bytes);
+bool limit_may_rise(struct space_survey *s, uint64_t arcs);
+bool limit_allows_space(struct space_survey *s, uint64_t space); /* as in struct member_fit */
+/* The arcs to take, if `fitting` fit today. A copy cannot be given back, so a part of a share that leaves the weakest
+ * arc as it is must also fit when the other nodes are full (I22). */
+uint64_t limit_worth_taking(struct space_survey *s, uint64_t fitting);
 
 #endif

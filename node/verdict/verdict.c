@@ -481,9 +481,21 @@ static bool explain_paused(const struct swarm_seen *s, struct verdict_reason *ou
     return paused.count > 0;
 }
 
+static bool explain_crowded(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *few = facts_find(s->facts, FACT_FEW_HOSTS, 0);
+    if (!few || few->other == 0) {
+        return false;
+    }
+    add_arcs(s, (uint32_t)few->other, "has", "have", out);
+    phrase_add(out->problem, " too many replicas on one host, because there is no space for more on ");
+    phrase_nodes(out->problem, nodes_with(s, FACT_TOO_SMALL));
+    out->advice.kind = REMEDY_ADD_CAPACITY;
+    return true;
+}
+
 static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out) {
     if (count_short(s) == 0 || absence_explains(s)) {
-        return false;
+        return explain_crowded(s, out);
     }
     add_short_arcs(s, out);
     if (lacks_quorum(s) || (nodes_down(s, is_unreachable).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
@@ -712,7 +724,7 @@ static bool reason_omitted(const struct swarm_seen *s, struct verdict_reason *ou
 
 static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *few = facts_find(s->facts, FACT_FEW_HOSTS, 0);
-    if (!few) {
+    if (!few || few->other > 0) {
         return false;
     }
 

@@ -19,7 +19,7 @@
     X(UNREADABLE_FILE, "`text` is the name of one of those files")                                               \
     X(LOST_CHUNKS, "`node` needs `value` chunks that no replica has")                                            \
     X(REPLICAS_CHANGING, "`value` arcs have yet to reach a changed replica count")                               \
-    X(FEW_HOSTS, "there are too few hosts, so one host may have `value` replicas of an arc")                     \
+    X(FEW_HOSTS, "one host may have `value` replicas of an arc; in `other` arcs, for lack of space")             \
     X(HOST, "`node` runs on the host `text`")                                                                    \
     X(REFUSES, "`node` runs, but refuses the responding node, which has lost writes")                            \
     X(NO_QUORUM, "`value` arcs have no quorum while the replicas of `node` are passive")                         \

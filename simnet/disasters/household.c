@@ -1,10 +1,11 @@
-/* Machines of any size and role join, leave and return, while clients and other programs fill their disks (I22). */
+/* Machines of any size and role join, leave and return, while clients and other programs fill their disks (I22, I25).
+ */
 #include <inttypes.h>
 #include <string.h>
 
 #include "crypto/count_of.h"
 #include "node/store/disk_budget.h"
-#include "simnet/disasters/internal.h"
+#include "simnet/disasters/spread_internal.h"
 #include "simnet/world/disk_space.h"
 
 #define MIB ((uint64_t)1 << 20)
@@ -165,18 +166,22 @@ static bool change_other_files(struct disaster *d) {
     return console_wait(d, REACTION_SECONDS);
 }
 
-static bool take_step(struct disaster *d) {
+static bool take_step(struct disaster *d, struct chunk_spreads *spreads) {
     static bool (*const steps[])(struct disaster *) = {
         join, join, join, join, store_burst, store_burst, store_burst, drain, leave_and_return, change_other_files};
     bool (*const step)(struct disaster *) = steps[prng_below(&d->prng, COUNT_OF(steps))];
     const unsigned voters = household_redundancy(d, 0).voters;
+    spread_record(d, spreads);
     if (!step(d) || (one_in(d, 6) && !suffer_faults(d))) {
         return false;
     }
     if (!console_wait(d, QUIET_SECONDS) || !household_await(d, household_possible(d))) {
         return false;
     }
-    return step == drain || step == leave_and_return || household_check_voters(d, voters);
+    if (step == drain) {
+        return true;
+    }
+    return household_await(d, (struct redundancy){.voters = voters}) && (step == join || spread_check(d, spreads));
 }
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
@@ -198,8 +203,9 @@ static bool live(struct disaster *d) {
     if (one_in(d, 3) && !console_require(d, code)) {
         return false;
     }
+    struct chunk_spreads spreads = {0};
     for (int step = 0; step < STEPS_MIN || sim_now_us(d->stage.swarm.sim) < RUN_US; step++) {
-        if (!take_step(d)) {
+        if (!take_step(d, &spreads)) {
             return false;
         }
     }

@@ -11,7 +11,6 @@
 #include "simnet/swarm/checker.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/machines.h"
-#include "simnet/world/content.h"
 #include "simnet/world/disk_space.h"
 
 #define OVERHEAD_BYTES ((uint64_t)2 << 20) /* the space for one more chunk, and the metadata */
@@ -50,20 +49,6 @@ static uint64_t stored_bytes(const struct disaster *d) {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < d->file_count; i++) {
         bytes += d->files[i].size;
-    }
-    return bytes;
-}
-
-/* A node stores the equal chunks of a file once, and keeps nothing of a refused put. */
-static uint64_t distinct_bytes(const struct disaster *d) {
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < d->file_count; i++) {
-        const struct inventory_file *file = &d->files[i];
-        if (file->is_unacknowledged) {
-            continue;
-        }
-        const bool repeats = (file->content & CONTENT_REPEATS) && file->size > CHUNK_PLAIN_MAX;
-        bytes += repeats ? CHUNK_PLAIN_MAX + file->size % CHUNK_PLAIN_MAX : file->size;
     }
     return bytes;
 }
@@ -115,10 +100,25 @@ bool household_has_other_steady(struct disaster *d, uint32_t host) {
     return steady_hosts(d, d->stage.swarm.count, host, 1).count > 0;
 }
 
+/* The hosts after it have declined their shares, so no stored data depends on them. */
+static uint32_t last_voting_host(struct disaster *d) {
+    const struct raft_checker *checker = d->stage.swarm.raft_checker;
+    uint32_t last = 1;
+    for (uint32_t group = 0; group < checker->groups; group++) {
+        const struct raft_config *config = checker_config(checker, group);
+        for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+            if (row->flags != RAFT_LEARNER) {
+                last = MAX(last, copies_host(&d->stage.swarm, row->node));
+            }
+        }
+    }
+    return last;
+}
+
 bool household_check_refusal(struct disaster *d) {
     d->stage.checking = RUN_WRITING;
     console_log(d, "at %" PRIu64 " KiB: %s", stored_bytes(d) >> 10, d->response.message);
-    for (uint32_t last = 1; last <= d->stage.swarm.count; last++) {
+    for (uint32_t last = last_voting_host(d); last <= d->stage.swarm.count; last++) {
         if (hold_all_copies(d, steady_hosts(d, last, 0, UNEVEN_FACTOR))) {
             return stage_fail(&d->stage, "a put fails with %s, but the hosts up to %" PRIu32 " have the space for it",
                               err_name(d->response.status), last);
@@ -155,18 +155,18 @@ static int most_voters_in_zone(struct disaster *d, const struct raft_config *con
 
 static struct redundancy redundancy_of(struct disaster *d, const struct raft_config *config, uint64_t margin_bytes) {
     int voters = 0, working = 0, copies = 0;
-    unsigned working_zones = 0; /* one bit each */
+    unsigned zones = 0; /* One bit each. A full voter keeps its copies, so it counts here. */
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
         const uint32_t host = copies_host(&d->stage.swarm, row->node);
         if (!(row->flags & RAFT_VOTER)) {
             continue;
         }
         voters++;
+        zones |= 1u << host % MAX(d->stage.swarm.zones, 1);
         const struct swarm_node *n = host != 0 ? swarm_node(&d->stage.swarm, host) : NULL;
         if (n && n->ready && !disk_full(n->ports.disk) &&
             disk_space(n->ports.disk).usable_bytes >= CHUNK_STORED_MAX + margin_bytes) {
             working++;
-            working_zones |= 1u << host % MAX(d->stage.swarm.zones, 1);
             copies += !has_role(d, host, MEMBER_WITNESS);
         }
     }
@@ -175,7 +175,7 @@ static struct redundancy redundancy_of(struct disaster *d, const struct raft_con
     return (struct redundancy){.spare = spare,
                                .has_second_copy = copies > 1,
                                .survives_zone = most_in_zone <= spare,
-                               .has_second_zone = (working_zones & (working_zones - 1)) != 0,
+                               .has_second_zone = (zones & (zones - 1)) != 0,
                                .survives_machine =
                                    spare > 0 && (int)machines_most_voters(&d->stage.swarm, config) <= spare,
                                .voters = (unsigned)voters};
@@ -232,22 +232,6 @@ bool household_await(struct disaster *d, struct redundancy wanted) {
                       wanted.has_second_copy ? ", two copies" : "",
                       wanted.survives_machine ? ", a machine to spare" : "",
                       wanted.has_second_zone ? ", two zones" : "", wanted.survives_zone ? ", a zone to spare" : "");
-}
-
-/* Only puts that the oldest hosts have the space for may cost a copy, and the copies of those hosts must remain. */
-bool household_check_voters(struct disaster *d, unsigned before) {
-    unsigned floor = before, steady = 0, ample = 0;
-    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
-        if (!swarm_present(&d->stage.swarm, host) || has_role(d, host, MEMBER_WITNESS)) {
-            continue;
-        }
-        steady += has_role(d, host, MEMBER_STEADY);
-        ample += space_of(d, host) + OVERHEAD_BYTES >= distinct_bytes(d);
-        if (ample >= MAX(steady, 1)) {
-            floor = MIN(floor, MAX(steady, 1));
-        }
-    }
-    return household_await(d, (struct redundancy){.voters = floor});
 }
 
 /* ---- the advice -------------------------------------------------------------------------------------------------- */

@@ -109,7 +109,6 @@ struct redundancy { /* of the weakest group; a full disk does not count */
 struct redundancy household_redundancy(struct disaster *d, uint64_t margin_bytes);
 struct redundancy household_possible(struct disaster *d); /* The steady machines easily have the space for this. */
 bool household_await(struct disaster *d, struct redundancy wanted);
-bool household_check_voters(struct disaster *d, unsigned before); /* after a step in which no member has left */
 bool household_has_other_steady(struct disaster *d, uint32_t host);
 /* These two check that a lack of space explains d->response. */
 bool household_check_refusal(struct disaster *d);

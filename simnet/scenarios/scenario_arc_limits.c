@@ -1,4 +1,4 @@
-/* Scenarios about the arcs that a full node may give up (node/swarm/SPACE.md). */
+/* Scenarios about the arcs that a small node takes and keeps (node/swarm/SPACE.md). */
 #include <stdio.h>
 
 #include "crypto/errors.h"
@@ -45,10 +45,11 @@ static struct sim_fixture *found(struct script *s, uint32_t nodes) {
 
 /* Returns the error of the first put that fails. */
 static int fill(struct sim_fixture *d, int files, uint64_t pause_ms) {
+    const uint32_t first = d->call_count;
     int rc = 0;
     for (int i = 0; i < files && rc == 0; i++) {
         char name[USER_NAME_SIZE];
-        (void)snprintf(name, sizeof(name), "file%d", i);
+        (void)snprintf(name, sizeof(name), "file%d", (int)first + i);
         rc = fixture_put(d, 1, name, FILE_BYTES);
         fixture_run_for(d, pause_ms);
     }
@@ -60,6 +61,7 @@ static int fill(struct sim_fixture *d, int files, uint64_t pause_ms) {
 static void enlarge_and_end(struct sim_fixture *d) {
     for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
         sim_disk_resize(fixture_host(d, host), 8 * SMALL_BYTES);
+        sim_disk_fill(fixture_host(d, host), SIM_DISK_EMPTY);
     }
     fixture_run_for(d, 3 * SETTLE_MS);
     fixture_end(d);
@@ -89,21 +91,25 @@ void scenario_limit_founder(struct script *s) {
 void scenario_limit_second(struct script *s) {
     struct sim_fixture *d = found(s, 2);
     join_with(d, 2, SMALL_BYTES / 2);
-    script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == 0, "a put fails that the founder has the space for");
-    script_expect(s, count_votes(d, 2) >= ARCS / 4, "the second node gives up arcs that fit");
+    script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == ERR_NO_SPACE, "the second node does not fill up");
+    script_expect(s, count_votes(d, 2) == ARCS, "an arc has lost its second copy");
+    script_expect(s, fixture_replicas(d, 1, 1) == 0, "the operator cannot choose fewer copies");
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, fill(d, FILES / 10, PAUSE_MS) == 0, "a put fails with one copy");
     enlarge_and_end(d);
 }
 
 /* The rare looks stand for a disk that is fast enough to fill up before the first one. */
 void scenario_limit_early(struct script *s) {
     struct sim_fixture *d = found(s, 2);
+    sim_disk_resize(fixture_host(d, 1), 2 * SMALL_BYTES);
+    script_require(s, fill(d, FILES / 2, 0) == 0, "the founder has more data than the new node can hold");
     d->stage.swarm.look_every_ms = RARE_LOOKS_MS;
-    sim_disk_resize(fixture_host(d, 2), SMALL_BYTES / 2);
-    fixture_join(d, 2, 1);
-    script_require(s, fixture_ready(d, 2, SETTLE_MS), "the new node starts");
-    fixture_run_for(d, RARE_LOOKS_MS / 2);
-    script_require(s, count_votes(d, 2) == ARCS, "the new node has all its votes");
+    join_with(d, 2, SMALL_BYTES / 2);
+    const uint32_t votes = count_votes(d, 2);
+    script_expect(s, votes > 0, "the new node takes no part of its share");
     script_expect(s, fill(d, FILES * 2 / 3, 0) == 0, "a put fails that the founder has the space for");
+    script_expect(s, count_votes(d, 2) == votes, "an arc has lost its second copy");
     enlarge_and_end(d);
 }
 
@@ -113,6 +119,57 @@ void scenario_limit_witness(struct script *s) {
     swarm_node(&d->stage.swarm, 3)->role = MEMBER_WITNESS;
     join_with(d, 3, SMALL_BYTES / 2);
     sim_disk_fill(fixture_host(d, 3), disk_budget_reserve(SMALL_BYTES / 2) + WITNESS_FREE_BYTES);
-    script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == 0, "a put fails that the founder has the space for");
+    script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == ERR_NO_SPACE, "the witness does not fill up");
+    script_expect(s, count_votes(d, 2) == ARCS, "an arc has lost its second copy");
+    enlarge_and_end(d);
+}
+
+void scenario_limit_learner(struct script *s) {
+    struct sim_fixture *d = found(s, 2);
+    swarm_node(&d->stage.swarm, 2)->role = MEMBER_PART_TIME;
+    join_with(d, 2, SMALL_BYTES / 2);
+    script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == 0, "a full learner stops a put");
+    for (uint32_t group = 1; group <= ARCS; group++) {
+        script_expect(s, fixture_info(d, 2, group).here, "an arc has lost its second copy");
+    }
+    enlarge_and_end(d);
+}
+
+/* Node 3 is alone in its zone. With a smaller weight, it would lose arcs to the zone of nodes 2 and 4. */
+void scenario_limit_weight(struct script *s) {
+    struct sim_fixture *d = found(s, 4);
+    d->stage.swarm.zones = 2;
+    for (uint32_t host = 2; host <= 4; host++) {
+        join_with(d, host, SMALL_BYTES);
+    }
+    script_require(s, fill(d, FILES / 8, 0) == 0 && count_votes(d, 3) == ARCS, "every arc is in three zones");
+    sim_disk_fill(fixture_host(d, 3), disk_budget_reserve(SMALL_BYTES));
+    fixture_run_for(d, 4 * SETTLE_MS);
+    script_expect(s, count_votes(d, 3) == ARCS, "an arc has lost a zone");
+    enlarge_and_end(d);
+}
+
+static void limit_committed(void *is_done, int status, const struct raft_config *config,
+                            const struct command_result *result) {
+    (void)config;
+    *(bool *)is_done = status == 0 && result->status == 0;
+}
+
+/* Release 0.7.0 sets such a limit, also beside upgraded leaders. */
+void scenario_limit_void(struct script *s) {
+    struct sim_fixture *d = found(s, 2);
+    bool *is_committed = fixture_alloc(d, sizeof(*is_committed));
+    join_with(d, 2, SMALL_BYTES);
+    script_require(s, count_votes(d, 2) == ARCS, "the second node has all arcs");
+    if (!s->failed) {
+        const struct node *node = swarm_node(&d->stage.swarm, 2)->node;
+        struct command command = {.kind = COMMAND_MEMBER_SET, .u.member = *members_find(node_members(node), 2)};
+        command.u.member.fit.is_limited = true;
+        command.u.member.fit.arcs_max = ARCS / 2;
+        groups_command(node_groups(node), GROUPS_ROOT, &command, SETTLE_MS, limit_committed, is_committed);
+        fixture_run_for(d, RARE_LOOKS_MS);
+        script_require(s, *is_committed, "the limit is in the table");
+        script_expect(s, count_votes(d, 2) == ARCS, "an arc has lost its second copy");
+    }
     enlarge_and_end(d);
 }

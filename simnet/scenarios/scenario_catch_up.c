@@ -8,6 +8,7 @@
 #include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
+#include "simnet/swarm/rot.h"
 #include "simnet/world/disk_space.h"
 
 #define ARC 1
@@ -88,6 +89,23 @@ void scenario_backlog_return(struct script *s) {
     put_files(d, follower, 0, 1);
     fixture_run_for(d, 10000);
     script_expect(s, backlog_rows(d, leader) + backlog_rows(d, follower) == 0, "a backlog outlasts its use");
+    fixture_end(d);
+}
+
+/* The backlog is longer than the log that a replica may keep without applying it. */
+void scenario_backlog_no_state(struct script *s) {
+    struct sim_fixture *d = with_files(s, 3, 3);
+    put_files(d, 1, 0, FILES);
+    fixture_run_for(d, 5000);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    put_files(d, 1, 0, 2 * FILES);
+    fixture_run_for(d, 5000);
+    script_require(s, backlog_rows(d, 1) > 0, "node 1 has a backlog");
+    script_require(s, rot_name(&d->stage.swarm, 3, "file 0", CHECKER_CORRUPT), "a row of node 3 rots");
+    const struct replica_wait w = {d, 3, fixture_info(d, 1, ARC).commit};
+    fixture_start(d, 3);
+    script_expect(s, fixture_run_until(d, SOON_MS, has_applied, &w), "the returning node does not catch up");
+    script_require(s, metrics_of(d, 3).snapshots_installed > 0, "node 3 finds the corrupt row");
     fixture_end(d);
 }
 

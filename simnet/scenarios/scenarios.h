@@ -433,6 +433,7 @@
     X(state_leader_differs, "state-leader-differs", "I8, a row of a leader's state that was written wrong")            \
     X(backlog_return, "backlog-return", "I19, a returning node gets only what it missed, also from a new leader")      \
     X(backlog_snapshot, "backlog-snapshot", "I19, writes outrun the retained log while a snapshot is sent")            \
+    X(backlog_no_state, "backlog-no-state", "a follower that loses its state gets a snapshot despite a backlog")       \
     X(backlog_full_disk, "backlog-full-disk", "a backlog gives way when the disk fills")                               \
     X(backlog_many_arcs, "backlog-many-arcs", "no snapshot follows a backlog that is not yet durable")                 \
     X(refused_entries, "refused-entries", "entries that a full follower refuses are resent rarely")                    \
@@ -492,10 +493,13 @@
     X(replica_count_kept, "replica-count-kept", "a changed count, a drain, a join and a power cut")                    \
     X(replica_count_lowered, "replica-count-lowered", "I6, fewer replicas while two nodes lack chunks")                \
     X(limit_zones, "limit-zones", "a full node keeps the arcs that would lose a zone without it")                      \
-    X(limit_founder, "limit-founder", "I22, a full founder keeps its copies beside a larger node")                     \
-    X(limit_second, "limit-second", "I22, a second node of half the size refuses no put")                              \
-    X(limit_early, "limit-early", "I22, a second node that is full right after its join refuses no put")               \
-    X(limit_witness, "limit-witness", "I22, a small witness does not postpone the limit of a second node")             \
+    X(limit_founder, "limit-founder", "I25, a full founder keeps its copies beside a larger node")                     \
+    X(limit_second, "limit-second", "I25, a full second node keeps its copies until the operator decides")             \
+    X(limit_early, "limit-early", "I22, a second node that cannot hold its share refuses no put")                      \
+    X(limit_witness, "limit-witness", "I25, a full second node keeps its copies beside a small witness")               \
+    X(limit_learner, "limit-learner", "I25, a full part-time node keeps its copies")                                   \
+    X(limit_weight, "limit-weight", "I25, other programs fill the only disk of a zone")                                \
+    X(limit_void, "limit-void", "I25, an older release sets a limit that would cost copies")                           \
     X(replica_count_space, "replica-count-space", "more replicas than one disk can hold")                              \
     X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                    \
     X(drain_needs_host, "drain-needs-host",                                                                            \

@@ -26,7 +26,8 @@ void checker_init(struct raft_checker *w, struct swarm *swarm, unsigned bits) {
     w->ledgers = calloc(w->groups, sizeof(*w->ledgers));
     w->tables = calloc(w->groups, sizeof(*w->tables));
     w->hosts = calloc(swarm->count, sizeof(*w->hosts));
-    CHECK(w->ledgers && w->tables && w->hosts);
+    w->steps = calloc(w->groups, sizeof(*w->steps));
+    CHECK(w->ledgers && w->tables && w->hosts && w->steps);
     for (uint32_t i = 0; i < swarm->count; i++) {
         w->hosts[i].views = calloc(w->groups, sizeof(*w->hosts[i].views));
         w->hosts[i].dead = calloc(w->groups, sizeof(*w->hosts[i].dead));
@@ -57,6 +58,7 @@ void checker_release(struct raft_checker *w) {
     }
     free(w->hosts);
     free(w->tables);
+    free(w->steps);
     free(w->ledgers);
     *w = (struct raft_checker){0};
 }
@@ -509,21 +511,29 @@ static const char *check_counting(struct raft_checker *w, uint32_t group, const 
     return durable ? NULL : "an entry is committed that no quorum has on disk";
 }
 
-/* The removal of a voter that has lost its replica is no planned step. */
-static const char *check_step(struct raft_checker *w, uint32_t host, uint32_t group, const struct raft_config *joint) {
+static bool has_lost_replica(struct raft_checker *w, uint32_t group, const struct raft_config *joint) {
     struct durable d = {.raft_checker = w, .config = joint, .group = group};
     for (const struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {
         const uint32_t holder = copies_host(w->swarm, row->node);
         if (holder == 0 || is_elsewhere(w, holder) || checker_lost_writes(w, holder, group, row->id) ||
             is_tombstoned(&d, row->id)) {
-            return NULL;
+            return true;
         }
         const uint32_t clone = copies_clone_host(w->swarm, holder);
         if (clone != 0 && has_tombstone(w, clone, group, row->id)) {
-            return NULL;
+            return true;
         }
     }
-    return steps_check(w->swarm, host, group, joint);
+    return false;
+}
+
+/* The removal of a voter that has lost its replica is no planned step. */
+static const char *check_step(struct raft_checker *w, uint32_t host, uint32_t group, const struct raft_config *joint) {
+    if (has_lost_replica(w, group, joint)) {
+        w->steps[group] = (struct group_steps){0};
+        return NULL;
+    }
+    return steps_check(w->swarm, host, group, joint, &w->steps[group]);
 }
 
 static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_summary *now,
@@ -738,6 +748,20 @@ static bool is_due(struct raft_checker *w, uint32_t host, uint32_t group) {
     return ++last->repeats % CHECKER_REPEATS == 0;
 }
 
+/* A deposed leader may still have an older configuration. */
+static void observe_leader(struct raft_checker *w, uint32_t host, uint32_t group) {
+    const struct swarm_node *n = swarm_node(w->swarm, host);
+    const struct raft_config *newest = checker_config(w, group);
+    struct groups_info info;
+    if (!n->ready || !newest) {
+        return;
+    }
+    groups_info(node_groups(n->node), group, &info);
+    if (info.leading && info.config.index == newest->index) {
+        steps_observe(w->swarm, host, group, newest, &w->steps[group]);
+    }
+}
+
 void checker_sample(struct raft_checker *w) {
     if (w->is_suspended) {
         return;
@@ -750,6 +774,7 @@ void checker_sample(struct raft_checker *w) {
         if (swarm_node(w->swarm, host)->repairs || host == w->revived_host) {
             continue; /* Its state changes without log entries. */
         }
+        observe_leader(w, host, group);
         if (is_due(w, host, group) && read_table(w, host, group, &index, &digest) && index > 0) {
             violation(w, host, group,
                       compare_table(&w->tables[group], index, &digest, &w->hosts[host - 1].states[group]));

@@ -5,7 +5,7 @@
  * - A term has one leader, whose votes are on a quorum's disks, and which has all entries committed in earlier terms.
  * - A leader commits by counting only entries of its own term that are durable on a quorum.
  * - Logs match, and committed entries never change, even across restarts.
- * - Configurations form one chain, in which no planned step is weaker than its start and its goal (steps.h).
+ * - Configurations form one chain, in which no planned or automatic step weakens the group (steps.h).
  * - Terms never decrease, and votes never change.
  * - A tombstoned replica id never runs again.
  * - Replicas with the same applied index have identical state.
@@ -77,6 +77,7 @@ struct raft_checker {
     uint32_t groups;
     struct ledger *ledgers;        /* Indexed by group. */
     struct checker_tables *tables; /* Indexed by group. */
+    struct group_steps *steps;     /* Indexed by group. */
     struct checker_host *hosts;    /* Indexed by host number - 1. */
     uint32_t next_table;           /* The next group for checker_sample. */
     uint64_t lost_us;              /* Time of the last checker_lost, or 0. */

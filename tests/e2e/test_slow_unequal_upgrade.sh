@@ -24,9 +24,6 @@ for node in 1 2 3 4 5; do
     start $node
     await_healthy 1 5
 done
-is_final() {
-    [ "$(shoal 1 upgrade --json | jq .active)" -ge 13 ]
-}
 wait_for 120 "the upgrade is finalized" is_final
 
 # A node follows other programs' files after a minute.

@@ -42,3 +42,71 @@ follow_layout() { # N PATTERN
         expect 0 "the advised $setting" shoal "$1" set "$subject" "$setting"
     done <"$work/advice"
 }
+
+# Stores files of 2 MiB under FOLDER, and keeps them in $work/FOLDER.
+store_many() { # N FOLDER COUNT
+    local i
+    mkdir -p "$work/$2"
+    for i in $(seq "$3"); do
+        store "$1" "$2/$i" 2
+    done
+}
+
+must_have_all() { # N FOLDER
+    local file
+    for file in "$work/$2"/*; do
+        wait_for 60 "node $1 returns $2/${file##*/}" same "$1" "$2/${file##*/}" "$file"
+    done
+    ok "node $1 returns all files of $2"
+}
+
+# A node judges its limit every ten seconds.
+must_keep() { # N WHAT FILTER
+    ! until_true 12 shows "$1" "($3) | not" || {
+        shoal "$1" status
+        fail "$2"
+    }
+    ok "$2"
+}
+
+upgrade_nodes() { # PROGRAM N...
+    local node
+    SHOAL=$1
+    shift
+    for node; do
+        stop_node "$node"
+        start "$node"
+    done
+}
+
+is_final() {
+    [ "$(shoal 1 upgrade --json | jq .active)" -ge 13 ]
+}
+
+# Requests fail while node N restarts. $work/traffic keeps the acknowledged files.
+send_traffic() { # N
+    local count=0
+    until [ -e "$work/traffic.end" ]; do
+        count=$((count + 1))
+        random_file "$work/next" 100000
+        if put "$1" "$work/next" "traffic/$count"; then
+            mv "$work/next" "$work/traffic/$count"
+        fi
+        if shoal "$1" get old/1 - >"$work/got"; then
+            cmp "$work/got" "$work/old/1" || return 1
+        fi
+        sleep 0.5
+    done
+}
+
+begin_traffic() { # N
+    mkdir "$work/traffic"
+    send_traffic "$1" >"$work/traffic.out" 2>&1 &
+    traffic_pid=$!
+    pids="$pids $traffic_pid"
+}
+
+end_traffic() {
+    : >"$work/traffic.end"
+    wait "$traffic_pid" || fail "a get has returned wrong data"
+}

@@ -150,6 +150,11 @@ void serve_replica_create(struct groups *g, struct peers_call *call, const struc
         query_removal(r, NULL, call->from, req->replica, call);
         return;
     }
+    const struct groups_hooks *hooks = &g->params.hooks;
+    if (hooks->accepts_replica && !hooks->accepts_replica(hooks->ctx, call->from)) {
+        peers_reply(call, ERR_BUSY, NULL, 0);
+        return;
+    }
     if (r) {
         membership_discard(r, NULL);
     }

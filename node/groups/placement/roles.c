@@ -3,14 +3,7 @@
 #include "node/groups/internal.h"
 
 bool roles_places_learner(const struct groups *g, uint32_t group, uint32_t node) {
-    const uint32_t *nodes = NULL;
-    const unsigned count = groups_placed_learners(g, group, &nodes);
-    for (unsigned i = 0; i < count; i++) {
-        if (nodes[i] == node) {
-            return true;
-        }
-    }
-    return false;
+    return arc_nodes_has_learner(groups_goal(g, group), node);
 }
 
 static bool keeps_metadata(const struct groups *g, uint32_t node) {

@@ -13,9 +13,8 @@
 static const char letters[] = "spw"; /* by enum member_role */
 
 /* Node i + 1 has the role roles[i] and fits[i]. */
-static struct placement *place(const char *roles, const struct member_fit *fits, unsigned replicas) {
+static struct members *table_of(const char *roles, const struct member_fit *fits) {
     struct members *table = NULL;
-    struct placement *p = NULL;
     assert_int_equal(members_new(&table), 0);
     for (uint8_t i = 0; roles[i] != '\0'; i++) {
         struct member row = {
@@ -23,6 +22,12 @@ static struct placement *place(const char *roles, const struct member_fit *fits,
         row.role = (enum member_role)(strchr(letters, roles[i]) - letters);
         assert_int_equal(members_apply(table, &row, 1), 0);
     }
+    return table;
+}
+
+static struct placement *place(const char *roles, const struct member_fit *fits, unsigned replicas) {
+    struct members *table = table_of(roles, fits);
+    struct placement *p = NULL;
     assert_int_equal(placement_new(table, BITS, replicas, &p), 0);
     members_free(table);
     return p;
@@ -55,6 +60,31 @@ TEST(a_witness_keeps_the_arcs_that_a_small_node_cannot_hold) {
     assert_int_equal(placement_witness(p), 3);
     assert_int_equal(placement_short_arcs(p), 0);
     placement_free(p);
+}
+
+/* Counts the arcs that keep node 3 despite its limit of 0, if nodes 1 to `voters` vote in all. */
+static unsigned count_kept(const char *roles, unsigned replicas, unsigned voters) {
+    const struct member_fit fits[4] = {[2] = limit(0)};
+    struct members *table = table_of(roles, fits);
+    struct placement *p = place(roles, fits, replicas);
+    unsigned kept = 0;
+    for (uint32_t arc = 0; arc < ARCS; arc++) {
+        kept += arc_nodes_has_voter(placement_goal(p, table, arc, (uint32_t[]){1, 2, 3}, voters), 3);
+    }
+    placement_free(p);
+    members_free(table);
+    return kept;
+}
+
+TEST(a_limit_takes_no_copy_from_an_arc) {
+    assert_int_equal(count_kept("sss", 3, 3), ARCS);
+    assert_int_equal(count_kept("sssw", 3, 3), ARCS);
+}
+
+TEST(a_limit_holds_for_a_copy_that_is_absent_replaceable_or_unwanted) {
+    assert_int_equal(count_kept("sss", 3, 2), 0);
+    assert_int_equal(count_kept("ssss", 3, 3), 0);
+    assert_int_equal(count_kept("sss", 2, 3), 0);
 }
 
 TEST(limits_are_void_without_a_node_for_the_rest) {

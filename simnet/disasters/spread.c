@@ -1,0 +1,87 @@
+#include "simnet/disasters/spread_internal.h"
+
+#include "node/store/chunk_files/chunks.h"
+#include "simnet/swarm/checker.h"
+#include "simnet/swarm/copies.h"
+#include "simnet/swarm/holdings.h"
+
+static unsigned domain_of(const struct swarm *w, uint32_t host, enum domain_kind kind) {
+    if (kind == DOMAIN_ZONE) {
+        return host % MAX(w->zones, 1);
+    }
+    return kind == DOMAIN_HOST && w->machines > 0 ? host % w->machines : host;
+}
+
+/* A witness, an arriving replica and one that the placement has replaced keep a chunk only for a while. */
+static bool is_lasting(struct swarm *w, uint32_t host, uint32_t group, const struct raft_replica *row) {
+    const struct swarm_node *n = swarm_node(w, host);
+    const uint32_t *learners = NULL;
+    if (!n->ready || copies_is_witness(w, host)) {
+        return false;
+    }
+    if (row->flags & RAFT_VOTER) {
+        return groups_places(node_groups(n->node), group, row->node);
+    }
+    for (unsigned i = groups_placed_learners(node_groups(n->node), group, &learners); i-- > 0;) {
+        if (learners[i] == row->node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum counted_replicas { ALL_REPLICAS, LASTING_REPLICAS };
+
+static unsigned count_domains(struct swarm *w, const struct digest *digest, enum domain_kind kind,
+                              enum counted_replicas counted) {
+    const uint32_t group = 1 + ring_arc(ring_position(digest), w->bits);
+    const struct raft_config *config = checker_config(w->raft_checker, group);
+    uint64_t domains = 0; /* one bit each */
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        const uint32_t host = copies_host(w, row->node);
+        if (host == 0 || holdings_form(w, host, digest) == HOLDING_NONE) {
+            continue;
+        }
+        if (counted == ALL_REPLICAS || is_lasting(w, host, group, row)) {
+            domains |= UINT64_C(1) << domain_of(w, host, kind);
+        }
+    }
+    return (unsigned)__builtin_popcountll(domains);
+}
+
+static void add_file(struct chunk_spreads *spreads, const struct inventory_file *file) {
+    if (file->is_unacknowledged || file->size <= INLINE_MAX) {
+        return;
+    }
+    for (uint64_t offset = 0; offset < file->size; offset += CHUNK_PLAIN_MAX) {
+        CHECK(spreads->count < SPREAD_CHUNKS_MAX);
+        spreads->chunks[spreads->count++] =
+            (struct chunk_spread){.file = file, .digest = inventory_chunk(file, offset)};
+    }
+}
+
+void spread_record(struct disaster *d, struct chunk_spreads *spreads) {
+    while (spreads->file_count < d->file_count) {
+        add_file(spreads, &d->files[spreads->file_count++]);
+    }
+    for (struct chunk_spread *chunk = spreads->chunks; chunk < spreads->chunks + spreads->count; chunk++) {
+        for (enum domain_kind kind = DOMAIN_NODE; kind < DOMAIN_KINDS; kind++) {
+            chunk->domains[kind] = count_domains(&d->stage.swarm, &chunk->digest, kind, LASTING_REPLICAS);
+        }
+    }
+}
+
+bool spread_check(struct disaster *d, const struct chunk_spreads *spreads) {
+    static const char *const names[] = {[DOMAIN_NODE] = "nodes", [DOMAIN_HOST] = "machines", [DOMAIN_ZONE] = "zones"};
+    d->stage.checking = RUN_TOLERANCE;
+    for (const struct chunk_spread *chunk = spreads->chunks; chunk < spreads->chunks + spreads->count; chunk++) {
+        for (enum domain_kind kind = DOMAIN_NODE; kind < DOMAIN_KINDS; kind++) {
+            const unsigned now = count_domains(&d->stage.swarm, &chunk->digest, kind, ALL_REPLICAS);
+            if (now < chunk->domains[kind]) {
+                return stage_fail(&d->stage, "a chunk of %s has gone from %u %s to %u without an operator",
+                                  chunk->file->name, chunk->domains[kind], names[kind], now);
+            }
+        }
+    }
+    return true;
+}

@@ -1,0 +1,29 @@
+#!/bin/sh
+# A swarm of release 0.6.0 with a full server is upgraded under puts and gets, and loses no copy (I25).
+# shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2154
+. "$(dirname "$0")/isolated.sh"
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/unequal_lib.sh"
+
+new=$SHOAL
+SHOAL=$TOOLS/shoal-348af18c
+sh "$e2e/build_release.sh" 348af18c "$SHOAL" || exit
+
+disk 1 1024
+disk 2 64
+disk 3 256
+found 1 --arcs 64
+join 2 1
+join 3 1 --role witness
+await_healthy 1 3
+store_many 1 old 28
+wait_for 60 "the smaller server is full" shows 1 '.members[1].disk == "full"'
+
+begin_traffic 1
+upgrade_nodes "$new" 1 2 3
+wait_for 120 "the upgrade is finalized" is_final
+must_keep 1 "the full server keeps its replicas" '.members[1].replicas == 65'
+end_traffic
+kill_nodes 1
+must_have_all 2 old
+must_have_all 2 traffic
