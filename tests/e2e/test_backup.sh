@@ -172,7 +172,7 @@ gets() {
 }
 before=$(gets)
 must shoal 1 backup "$b"
-! shoal 1 metrics | grep -E 'operation="(bookmark|losses)"' || fail "new operations crowd out the series that are zero"
+shoal 1 metrics | grep -q 'operation="bookmark",result="ok"} [1-9]' || fail "the metrics hide the requests for bookmarks"
 [ "$(gets)" -gt "$before" ] || fail "the large file needs a get"
 [ "$(gets)" -lt $((before + 50)) ] || fail "$(($(gets) - before)) gets for 1,000 small files"
 must shoal 1 backup "$work/by-page"

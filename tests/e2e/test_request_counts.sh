@@ -47,7 +47,7 @@ done
 grep -q "has stored plain text" said || fail "no warning of plain text: $(cat said)"
 sends "buckets=1 put=30" put tree/* flat/named/
 sends "bucket_key=1 buckets=1 entries=1 keys=1 put=31" put -r tree flat/tree/
-sends "entries=1" sync tree flat/tree/
+sends "entries=1 health=1" sync tree flat/tree/ # nothing waits for the second
 sends "entries=1 get=30" get -r flat/tree/ back
 sends get=1 get flat/small small
 sends get=1 cat flat/large

@@ -70,3 +70,10 @@ gauge_is 1 arcs_under_replicated 4 || fail "arcs without a leader do not count a
 stop_node 1
 cron_mails '^shoal: ' || fail "cron does not report a stopped node"
 ok "a lost quorum and a stopped node are reported"
+
+SHOAL_DATA=$work/served SHOAL_ARCS=4 SHOAL_LISTEN=127.0.0.1:0 SHOAL_S3_LISTEN=127.0.0.1:0 SHOAL_WEB_LISTEN=127.0.0.1:0 \
+    SHOAL_PROBE_LISTEN=127.0.0.1:0 NOTIFY_SOCKET=$work/systemd "$real" serve >"$work/served.log" 2>&1 &
+echo $! >"$work/served.pid"
+pids="$pids $!"
+wait_for 60 "the status line of shoal serve" status_line_has 1 ': (ok|degraded)'
+ok "shoal serve passes on the verdict of its node"

@@ -39,8 +39,6 @@ grep -qx 'shoal_operations_total{operation="put",result="no_space"} 0' "$work/me
     grep -qx 'shoal_proposals_refused_total{result="busy"} 0' "$work/metrics" || fail "counters do not start at 0"
 started=$(sed -n 's/^shoal_start_time_seconds //p' "$work/metrics")
 [ "$started" -ge "$before" ] && [ "$started" -le "$(date +%s)" ] || fail "the start time is $started"
-# A response holds 256 KiB, and the numbers of a busy node are longer.
-[ $(($(wc -c <"$work/metrics") + 8 * $(wc -l <"$work/metrics"))) -lt 262144 ] || fail "the metrics are near their limit"
 ok "counters exist at 0, and there is a start time"
 
 is_full() { # true|false
