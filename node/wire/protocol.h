@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define PROTOCOL_BASE 6 /* release 361ed56, which has no version fields */
-#define PROTOCOL_NEWEST 13
+#define PROTOCOL_NEWEST 14
 #define PROTOCOL_RELEASE_SIZE 32 /* of a release name such as "0.2.0", with its terminator */
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
@@ -92,7 +92,8 @@
     X(REAL_SPACE, 13, "placement by real space")                           \
     X(LOSSES, 13, "the record of loss")                                    \
     X(PRELOADS, 13, "reading a file from several disks")                   \
-    X(RIVALS, 13, "choosing between two histories")
+    X(RIVALS, 13, "choosing between two histories")                        \
+    X(METRIC_PAGES, 14, "all metrics of other nodes")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,
