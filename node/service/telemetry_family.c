@@ -236,7 +236,7 @@ static void forward_begin(struct service_request *r, const struct client_message
     }
 
     struct client_message forwarded = *message;
-    if (!is_self) {
+    if (!is_self && !groups_has_feature(r->node->groups, FEATURE_METRIC_PAGES)) {
         forwarded.u.telemetry.series = CLIENT_METRICS_UNPAGED;
     }
     buf_init(&frame, PEER_BODY_MAX);

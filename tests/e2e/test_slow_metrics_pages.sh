@@ -63,3 +63,9 @@ for program in "$old" "$new"; do
 done
 wait_for 30 "the dashboard has all series of its own node" scrapes_all 2
 ok "dashboards of both releases scrape a mixed swarm"
+
+stop_node 1
+start 1
+serve_dashboard "$new" 1
+wait_for 120 "the dashboard has all series of another node" scrapes_all 2
+ok "after the upgrade, pages pass between nodes"
