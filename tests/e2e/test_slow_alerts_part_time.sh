@@ -19,6 +19,7 @@ await_look() {
 pass_days() { # COUNT
     await_look
     pass_minutes $(($1 * 24 * 60))
+    await_look # may have begun before
     await_look
 }
 lose() { # N
