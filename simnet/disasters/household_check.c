@@ -100,6 +100,46 @@ bool household_has_other_steady(struct disaster *d, uint32_t host) {
     return steady_hosts(d, d->stage.swarm.count, host, 1).count > 0;
 }
 
+static bool has_replica(struct disaster *d, uint32_t host) {
+    const struct raft_checker *checker = d->stage.swarm.raft_checker;
+    for (uint32_t group = 0; group < checker->groups; group++) {
+        if (raft_config_find_node(checker_config(checker, group), swarm_node(&d->stage.swarm, host)->number)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool zone_has_space(struct disaster *d, uint32_t full) {
+    const unsigned zones = d->stage.swarm.zones;
+    uint64_t bytes = 0;
+    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+        if (host != full && host % zones == full % zones && has_role(d, host, MEMBER_STEADY)) {
+            bytes += space_of(d, host);
+        }
+    }
+    return bytes >= UNEVEN_FACTOR * stored_bytes(d);
+}
+
+/* Whether a full host must keep its replicas although the steady hosts have space (I25): its zone has no other place
+ * for them, or it is part-time and they are copies beyond those of the steady hosts. */
+static bool keeps_full_host(struct disaster *d) {
+    const unsigned steady = steady_hosts(d, d->stage.swarm.count, 0, 1).count;
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        const bool is_full = space_of(d, host) <= sim_disk_chunk_bytes(sim_host(d->stage.swarm.sim, host));
+        if (!is_full || !has_replica(d, host) || has_role(d, host, MEMBER_WITNESS)) {
+            continue;
+        }
+        if (has_role(d, host, MEMBER_PART_TIME) && steady <= replicas_of(d)) {
+            return true;
+        }
+        if (d->stage.swarm.zones > 0 && replicas_of(d) > 1 && !zone_has_space(d, host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The hosts after it have declined their shares, so no stored data depends on them. */
 static uint32_t last_voting_host(struct disaster *d) {
     const struct raft_checker *checker = d->stage.swarm.raft_checker;
@@ -118,6 +158,9 @@ static uint32_t last_voting_host(struct disaster *d) {
 bool household_check_refusal(struct disaster *d) {
     d->stage.checking = RUN_WRITING;
     console_log(d, "at %" PRIu64 " KiB: %s", stored_bytes(d) >> 10, d->response.message);
+    if (keeps_full_host(d)) {
+        return true;
+    }
     for (uint32_t last = last_voting_host(d); last <= d->stage.swarm.count; last++) {
         if (hold_all_copies(d, steady_hosts(d, last, 0, UNEVEN_FACTOR))) {
             return stage_fail(&d->stage, "a put fails with %s, but the hosts up to %" PRIu32 " have the space for it",
@@ -204,7 +247,7 @@ struct redundancy household_redundancy(struct disaster *d, uint64_t margin_bytes
 struct redundancy household_possible(struct disaster *d) {
     const struct steady_hosts hosts = steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR);
     const int copies = (int)MIN(hosts.copies, replicas_of(d));
-    if (!hold_all_copies(d, hosts)) {
+    if (!hold_all_copies(d, hosts) || keeps_full_host(d)) {
         return (struct redundancy){0};
     }
     return (struct redundancy){.spare = (copies - 1) / 2, .has_second_copy = copies > 1};
@@ -243,16 +286,12 @@ static bool needs_hardware(enum remedy_kind kind) {
 
 /* A full witness cannot stand in for a server, and is truly reported as long as it has a replica. */
 static bool lacks_hardware(struct disaster *d) {
-    const struct raft_checker *checker = d->stage.swarm.raft_checker;
     for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
-        const bool is_full_witness = has_role(d, host, MEMBER_WITNESS) && space_of(d, host) == 0;
-        for (uint32_t group = 0; is_full_witness && group < checker->groups; group++) {
-            if (raft_config_find_node(checker_config(checker, group), swarm_node(&d->stage.swarm, host)->number)) {
-                return true;
-            }
+        if (has_role(d, host, MEMBER_WITNESS) && space_of(d, host) == 0 && has_replica(d, host)) {
+            return true;
         }
     }
-    return steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR).copies < replicas_of(d);
+    return keeps_full_host(d) || steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR).copies < replicas_of(d);
 }
 
 /* Whether the verdict is ok, or states truly that these machines do not suffice. */
