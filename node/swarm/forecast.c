@@ -398,12 +398,13 @@ void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
 
     count_after(r, r->placement, loads);
     count_stand_in(r, loads);
+    const bool limits_cost_nothing = placement_short_arcs(r->placement) == 0 && forecast_crowded_arcs(r) == 0;
     for (uint32_t i = 0; i < facts->count; i++) {
         const struct fact *fact = &facts->items[i];
         if (fact->kind != FACT_USABLE || fact->node > MEMBERS_MAX || loads[fact->node].after == 0) {
             continue;
         }
-        if (is_at_limit(r, members_find(r->members, fact->node)) && placement_short_arcs(r->placement) == 0) {
+        if (is_at_limit(r, members_find(r->members, fact->node)) && limits_cost_nothing) {
             continue; /* Other nodes take over its arcs as they grow. */
         }
         const uint64_t bytes =

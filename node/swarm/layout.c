@@ -115,13 +115,27 @@ static uint64_t copy_bytes(const struct space_survey *s) {
     return bytes;
 }
 
+static bool nearly_refuses_puts(const struct space_survey *s) {
+    for (uint32_t arc = 0; arc < s->arcs; arc++) {
+        const struct arc_nodes goal = groups_goal(s->roster->params.groups, arc + 1);
+        unsigned full = 0;
+        for (unsigned k = 0; k < goal.voter_count; k++) {
+            const struct node_space *disk = &s->nodes[goal.voters[k]].disk;
+            full += disk->used_bytes >= NEARLY_ALL(disk->space_bytes);
+        }
+        if (2 * full >= goal.voter_count) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether a small disk is the obstacle. Equal disks that are full need more space, not fewer copies. */
 static bool is_outgrown(const struct space_survey *s, const struct layout_outlook *now, uint64_t total_bytes) {
     if (placement_short_arcs(s->roster->placement) > 0) {
         return true;
     }
-    const bool is_full = copy_bytes(s) >= NEARLY_ALL(now->holds_bytes);
-    return is_full && filled_bytes(now) < total_bytes / 4 * 3;
+    return filled_bytes(now) < total_bytes / 4 * 3 && nearly_refuses_puts(s);
 }
 
 /* A new layout must leave room to grow. */

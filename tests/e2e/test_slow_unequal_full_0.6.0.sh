@@ -20,7 +20,11 @@ store_many 1 old 28
 wait_for 60 "the smaller server is full" shows 1 '.members[1].disk == "full"'
 
 begin_traffic 1
-upgrade_nodes "$new" 1 2 3
+SHOAL=$new
+for node in 1 2 3; do
+    stop_node $node
+    start $node
+done
 wait_for 120 "the upgrade is finalized" is_final
 must_keep 1 "the full server keeps its replicas" '.members[1].replicas == 65'
 end_traffic

@@ -23,8 +23,12 @@ await_status 1 "the old release gives up copies" '.members[3].replicas < 65 and 
 kept=$(status_json 1 '.members[3].replicas')
 
 begin_traffic 1
-upgrade_nodes "$new" 4 3 2 1
-await_status 1 "the status shows the missing copies" \
+SHOAL=$new
+for node in 4:c 3:b 2:a 1:a; do
+    stop_node "${node%:*}"
+    start "${node%:*}" --host "${node#*:}"
+done
+wait_for 60 "the status shows the missing copies" shows 1 \
     '.verdict.state == "degraded" and any(.verdict.reasons[]; .name == "copies" and (.what | test("no space")))'
 store_many 1 new 20
 must_keep 1 "the full host keeps the other copies" ".members[3].replicas >= $kept"

@@ -69,16 +69,6 @@ must_keep() { # N WHAT FILTER
     ok "$2"
 }
 
-upgrade_nodes() { # PROGRAM N...
-    local node
-    SHOAL=$1
-    shift
-    for node; do
-        stop_node "$node"
-        start "$node"
-    done
-}
-
 is_final() {
     [ "$(shoal 1 upgrade --json | jq .active)" -ge 13 ]
 }

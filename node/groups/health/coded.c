@@ -236,36 +236,18 @@ static uint64_t space_of(const struct groups *g, uint32_t node) {
     return MIN(allowed_bytes, ping->usable_bytes);
 }
 
-static bool has_unfit_voter(const struct groups *g, uint32_t group) {
-    const struct route *route = groups_route(g, group);
-    for (unsigned i = 0; i < route->count; i++) {
-        if (groups_is_unfit(g, route->nodes[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Such a node needs no full copies, and a full disk may be the reason why it leaves. */
-static bool is_leaving(const struct groups *g, uint32_t group, uint32_t node) {
-    const struct member *member = groups_member(g, node);
-    if (!member || groups_places(g, group, node)) {
-        return false;
-    }
-    return member->state == MEMBER_DRAINING || member->fit.is_limited || has_unfit_voter(g, group);
-}
-
+/* A voter that leaves needs no full copies, and its lack of space may be the reason why it leaves. */
 bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
     const struct replica *r = g->replicas[group];
     const uint64_t growth = decoding_growth(g);
-    if (!r || (!is_leaving(g, group, g->self) && !disk_has_space(g->params.disk, DISK_CHUNKS, growth))) {
+    if (!r || (groups_places(g, group, g->self) && !disk_has_space(g->params.disk, DISK_CHUNKS, growth))) {
         return false;
     }
     const struct raft_config *config = raft_config(r->raft);
     for (uint32_t i = 0; i < config->count; i++) {
         const uint32_t node = config->replicas[i].node;
-        if ((config->replicas[i].flags & RAFT_VOTER) && !is_leaving(g, group, node) && growth > space_of(g, node)) {
+        if ((config->replicas[i].flags & RAFT_VOTER) && groups_places(g, group, node) && growth > space_of(g, node)) {
             return false;
         }
     }
