@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: sh cli/packaging/publish.sh tag
@@ -26,7 +26,7 @@ jobs:
           --build-arg "CMAKE_OPTIONS=${MAINTAINER:+-DSHOAL_MAINTAINER=$MAINTAINER}"
         env:
           MAINTAINER: ${{ vars.SHOAL_MAINTAINER }} # an email address, without spaces
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: shoal-linux
           path: build/dist
@@ -43,27 +43,27 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends ca-certificates git
           git config --system --add safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: shoal-linux
           path: build/dist
       - run: sh cli/packaging/release_extras.sh wheel
       - run: sh cli/packaging/release_extras.sh zip
       - run: sh cli/packaging/release_extras.sh site
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: shoal-extras
           path: |
             build/dist/*.whl
             build/dist/*.zip
           if-no-files-found: error
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site/html
 
@@ -79,10 +79,10 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       REGISTRY: ghcr.io
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: shoal-*
           merge-multiple: true
@@ -102,5 +102,5 @@ jobs:
       name: github-pages
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
         id: deploy
