@@ -1,7 +1,7 @@
 """Pins the order of the fields in each message.
 
     field_order.py MESSAGES.md          prints the order
-    field_order.py MESSAGES.md FIELDS   compares it with a printed one
+    field_order.py MESSAGES.md FIELDS   compares it with released/fields.txt
 
 The golden samples are filled by position, so they do not change when two fields of one type are swapped. The names in
 node/wire/MESSAGES.md, which is generated from the schemas, do. Fields may be renamed or appended.
@@ -36,14 +36,14 @@ def read_order(path):
 def compare(order, path):
     with open(path) as released:
         for line in released:
-            message, *old = line.split()
+            release, message, *old = line.split()
             new = order.get(message)
             if new is None:
                 sys.exit(f"{message}: the message is missing")
             kept = {name for name in old if new.count(name) >= old.count(name)}
             expected = [name for name in old if name in kept]
             if [name for name in new if name in kept][: len(expected)] != expected:
-                sys.exit(f"{message}: the fields were {' '.join(old)}, and now are {' '.join(new)}")
+                sys.exit(f"{message}: the fields of {release} were {' '.join(old)}, and now are {' '.join(new)}")
 
 
 if __name__ == "__main__":

@@ -7,16 +7,13 @@
 remedy='a released format must not change; give the new layout a new format number and its own fixture set'
 
 # The golden tests tie these files to the encoders. Writing them again does not change the sums.
-for sums in "$compat"/*/encodings.sha256; do
-    (cd "$e2e/../fuzz/corpus" && sha256sum --quiet -c "$sums") || fail "${sums#"$compat"/}: $remedy"
-    ok "${sums#"$compat"/}: $(wc -l <"$sums") golden encodings are unchanged"
-done
+sums=$compat/released/encodings.txt
+cut -d ' ' -f 2- "$sums" | (cd "$e2e/../fuzz/corpus" && sha256sum --quiet --strict -c) || fail "encodings.txt: $remedy"
+ok "$(wc -l <"$sums") golden encodings are unchanged"
 
-for fields in "$compat"/*/fields.txt; do
-    /usr/bin/python3 "$compat/field_order.py" "$e2e/../../node/wire/MESSAGES.md" "$fields" ||
-        fail "${fields#"$compat"/}: $remedy"
-    ok "${fields#"$compat"/}: the fields of $(wc -l <"$fields") messages keep their order"
-done
+fields=$compat/released/fields.txt
+/usr/bin/python3 "$compat/field_order.py" "$e2e/../../node/wire/MESSAGES.md" "$fields" || fail "fields.txt: $remedy"
+ok "$(wc -l <"$fields") released lists of fields keep their order"
 
 unchanged() { # EXPECTED COMMAND...
     local expected=$1

@@ -19,8 +19,9 @@ python3 "$top/tests/compat/libshoal_abi.py" "$work/headers" "$library" >"$work/a
 [ -z "${SHOAL_WRITE_DOCS:-}" ] || cp "$work/abi" "$listing"
 diff "$listing" "$work/abi" ||
     fail "the ABI differs from libshoal.abi; record additions with SHOAL_WRITE_DOCS=1, and never change a released line"
+cut -d ' ' -f 2- "$top/tests/compat/released/symbols.txt" >"$work/released" || fail "reading the released ABI"
 # These two macros have kept their values, but are now spelled so that C++ accepts them.
-! grep -hvxFf "$work/abi" "$top"/tests/compat/*/libshoal.abi | grep -vE '^constant SHOAL_(BUCKET_DEFAULTS|VERSION_NULL) ' ||
+! grep -vxFf "$work/abi" "$work/released" | grep -vE '^constant SHOAL_(BUCKET_DEFAULTS|VERSION_NULL) ' ||
     fail "these lines of a released ABI have changed"
 ! nm -g --defined-only "$libdir/libshoal.a" | grep -E ' [A-Z] ' | grep -v ' shoal_' ||
     fail "the static library exports internal symbols"
