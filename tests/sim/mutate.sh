@@ -1,9 +1,9 @@
 #!/bin/sh
-# mutate.sh [options] BUILD: breaks one rule of the node at a time and shows that the simulator notices. Reads
+# mutate.sh [options] BUILD: breaks one rule at a time and shows that the simulator or a test notices. Reads
 # mutations.txt beside this script; writes below BUILD/mutants and nowhere else.
 #
 #   --only NAME,...   these mutations, not all
-#   --sample N        N of the mutations whose "caught:" line is only a scenario, as tests/sample.sh selects them;
+#   --sample N        N of the mutations whose "caught:" line is only a scenario or a test, as tests/sample.sh selects them;
 #                     no other scenario and no seeded run is tried
 #   --seeds N         bound: so many seeds of each of the runs below (40)
 #   --limit N         bound: so many seconds of those runs for one mutation (240)
@@ -15,11 +15,11 @@
 # BUILD is a tree of Ninja with shoal-simnet in it, as it is in the sources now. The one file that a mutation changes is
 # compiled again, and linked in front of the libraries. These runs are tried, up to the first that fails with the mutation
 # and passes without it: the one in the "caught:" line; its scenario with other seeds; every scenario; seeded runs, short
-# ones first. Of each mutation one line says
+# ones first. If the "caught:" line names a test, only that test runs. Of each mutation one line says
 #
 #   run       the arguments of that run, or -
 #   by        who noticed: "outside", a checker of the simulator; "inside", the node's own CHECKs; "death", a
-#             crash; "hang", a run without end
+#             crash; "hang", a run without end; "test", the named test
 #
 # Exit status: how many mutations nobody noticed, at most 100; 120 when something else is wrong.
 set -u
@@ -84,13 +84,23 @@ mutated() { # NAME FILE
         }' "$root/$2" "$list"
 }
 
+program_of() { # "caught:" LINE
+    case $1 in
+    test_* | port_*) echo "$1" ;;
+    e2e_*) echo shoal ;;
+    *) echo shoal-simnet ;;
+    esac
+}
+
 # How a command of the build compiles or links, with another output.
 compile() { # NAME FILE DIRECTORY
-    object=$(ninja -C "$build" -t targets all | sed -n "s|^\(CMakeFiles/shoal_[a-z]*\.dir/$2\.o\): .*|\1|p")
+    object=$(ninja -C "$build" -t targets all | sed -n "s|^\(CMakeFiles/shoal_[a-z0-9]*\.dir/$2\.o\): .*|\1|p" | head -n 1)
     command=$(ninja -C "$build" -t commands "$object" 2>/dev/null | tail -n 1 |
         sed -e 's| -MD -MT [^ ]* -MF [^ ]*||' -e "s| -o .*| -w -O0 -g0 -o $3/mutant.o -c $3/${2##*/}|")
     (cd "$build" && eval "$command") || trouble "mutation $1 does not compile"
-    command=$(ninja -C "$build" -t commands shoal-simnet | tail -n 1 | sed "s| -o shoal-simnet | -Wl,-S -o $3/simnet $3/mutant.o |")
+    command=$(ninja -C "$build" -t commands "$program" | tail -n 1 |
+        sed -n -e "s| $object | |" -e "s| -o $program | -Wl,-S -o $3/$program $3/mutant.o |p")
+    [ -n "$command" ] || trouble "the build has no program $program"
     (cd "$build" && eval "$command") || trouble "mutation $1 cannot be linked"
 }
 
@@ -106,6 +116,7 @@ build_mutant() { # NAME DIRECTORY
     mkdir -p "$2"
     file=$(field "$1" file)
     [ -n "$file" ] || trouble "no mutation is named $1"
+    [ -n "$(find "$build/$program" -newer "$root/$file")" ] || trouble "$file is newer than $program: build it first"
     mutated "$1" "$file" >"$2/${file##*/}" || trouble "mutation $1 no longer applies to $file"
     compile "$1" "$file" "$2"
 }
@@ -121,7 +132,7 @@ sound() { # ARGUMENTS of shoal-simnet
 
 # Whether a run of the mutant passes. Otherwise sets $found, and writes "by<TAB>message" to $dir/what.
 passes() { # ARGUMENTS of shoal-simnet
-    timeout 120 "$dir/simnet" "$@" >"$dir/output" 2>&1
+    timeout 120 "$dir/$program" "$@" >"$dir/output" 2>&1
     status=$?
     case $status in
     0) return 0 ;;
@@ -158,7 +169,7 @@ try_hint() {
 
 try_scenarios() {
     for seed in 1 2 3 4 5; do # what depends on who leads is not so in each
-        for name in $("$dir/simnet" --list | cut -d' ' -f1 | grep -E "$plays"); do
+        for name in $("$dir/$program" --list | cut -d' ' -f1 | grep -E "$plays"); do
             passes "$name" --seed "$seed" || return
         done
     done
@@ -178,18 +189,38 @@ try_seeds() {
     done
 }
 
+run_test() { # DIRECTORY of the program
+    case $hint in
+    e2e_*) SHOAL=$1/shoal TOOLS=$build timeout 900 sh "$root/tests/e2e/test_${hint#e2e_}.sh" ;;
+    *) (cd "$build" && timeout 900 "$1/$program") ;;
+    esac
+}
+
+try_test() {
+    run_test "$build" >"$dir/sound" 2>&1 || trouble "$hint does not pass without a mutation; see $dir/sound"
+    run_test "$dir" >"$dir/output" 2>&1
+    case $? in 0 | 77) return ;; esac
+    printf 'test\t%s' "$(grep -m 1 -E 'FAIL|check failed' "$dir/output")" >"$dir/what"
+    found=$hint
+}
+
 judge() { # NAME
     dir=$build/mutants/$1
     rm -rf "$dir"
     up_to_date
-    build_mutant "$1" "$dir"
     hint=$(field "$1" caught) found= by= what=
-    try_hint && try_scenarios && try_seeds
+    program=$(program_of "$hint")
+    build_mutant "$1" "$dir"
+    if [ "$program" = shoal-simnet ]; then
+        try_hint && try_scenarios && try_seeds
+    else
+        try_test
+    fi
     [ -z "$found" ] || by=$(cut -f1 "$dir/what") what=$(cut -f2 "$dir/what")
     printf '%s\t%s\t%s\t%s\n' "$1" "${found:--}" "${by:--}" "$hint" >"$dir/row"
     printf '%-28s %-32s %-7s %s\n' "$1" "${found:--}" "${by:-nobody}" "$what"
     rm -f "$dir/mutant.o"
-    [ -z "$found" ] || rm "$dir/simnet"
+    [ -z "$found" ] || rm "$dir/$program"
 }
 
 if [ -n "$one" ]; then
@@ -202,9 +233,9 @@ for name in $all; do
     file=$(field "$name" file)
     mutated "$name" "$file" >/dev/null || trouble "mutation $name no longer applies to $file"
 done
-unknown=$("$build/shoal-simnet" --list |
+unknown=$({ "$build/shoal-simnet" --list && sed -En 's/^add_test\((\[=*\[)?((test|port|e2e)_[a-z0-9_.]*).*/\2/p' "$build/CTestTestfile.cmake"; } |
     awk 'NR == FNR { known[$1]; next } /^caught: [^-]/ && !($2 in known) { print $2; exit }' - "$list")
-[ -z "$unknown" ] || trouble "a \"caught:\" line names the unknown scenario $unknown"
+[ -z "$unknown" ] || trouble "a \"caught:\" line names the unknown scenario or test $unknown"
 if [ -n "$check" ]; then
     echo "$(printf '%s\n' "$all" | wc -l) mutations apply"
     exit 0
@@ -231,12 +262,12 @@ done
 awk -F"$tab" '
     { count++ }
     $2 == "-" { missed = missed " " $1; next }
-    { caught++; seeds += $2 ~ /^-/; outside += $3 == "outside" }
+    { caught++; seeds += $2 ~ /^-/; outside += $3 == "outside"; tests += $3 == "test" }
     $2 != $4 { changed = changed "\n    " $1 ": caught: " $2 }
     END {
         printf "%d mutations, %d caught", count, caught
-        printf " (%d by seeds, %d by scenarios; by checkers of the simulator: %d, by the node itself: %d)\n",
-            seeds, caught - seeds, outside, caught - outside
+        printf " (%d by seeds, %d by scenarios, %d by tests; by checkers of the simulator: %d, by the node itself: %d)\n",
+            seeds, caught - seeds - tests, tests, outside, caught - outside - tests
         if (changed != "") print "new lines for mutations.txt:" changed
         if (missed != "") print "nobody noticed:" missed
         exit (count - caught > 100 ? 100 : count - caught)
