@@ -109,6 +109,10 @@ void peers_set_addr(struct peers *p, const char *addr) {
     announce(p, addr, moved);
 }
 
+void peers_try_addr(struct peers *p, const char *addr) {
+    announce(p, addr, false);
+}
+
 void address_conceal(struct peers *p, bool conceal) {
     if (conceal && !address_none(p)) {
         memcpy(p->concealed, p->own.addr, sizeof(p->concealed));

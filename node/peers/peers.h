@@ -166,6 +166,7 @@ struct address_list {
 bool address_list_promote(struct address_list *list, const char *addr);
 /* Sets this node's address. Call it after peers_set_swarm, and again on every change. */
 void peers_set_addr(struct peers *p, const char *addr);
+void peers_try_addr(struct peers *p, const char *addr); /* The machine keeps the old one, so the sessions stay. */
 /* Restores a node's addresses from disk. Call it before peers_set_members. */
 void peers_set_addresses(struct peers *p, uint32_t node, const struct address_list *list);
 /* Returns the next node whose addresses have changed and need storing, or false if there is none. */

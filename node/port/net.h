@@ -54,12 +54,21 @@ typedef void net_accept_cb(void *ctx, struct net_conn *c);
  */
 int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_cb *accept, void *ctx, char *ret_addr,
                size_t ret_addr_size);
+
+#define NET_ADDRESSES_MAX 31
+#define NET_ADDRESS_SIZE 64
+
+struct net_addresses {
+    uint32_t count;
+    char addrs[NET_ADDRESSES_MAX][NET_ADDRESS_SIZE]; /* "host:port"; unused bytes are zero */
+};
 /*
- * Returns this machine's best guess of the address at which other nodes reach the PEER listener. For a wildcard
- * listener, the result can change with the addresses of the interfaces. With `stay`, the previous result is preferred
- * while it is still valid. Errors: ERR_NOT_FOUND (no interface has an address), ERR_TOO_LARGE, ERR_IO.
+ * Lists the addresses at which other nodes may reach the PEER listener, the most likely first. For a wildcard listener,
+ * they change with the interfaces. Errors: ERR_NOT_FOUND (no interface has an address), ERR_IO.
  */
-int net_address(struct net *n, bool stay, char *ret_addr, size_t size);
+int net_addresses(struct net *n, struct net_addresses *out);
+/* The local host of an open PEER connection, with the port of that listener. Errors as above. */
+int net_local_address(const struct net_conn *c, char out[NET_ADDRESS_SIZE]);
 /*
  * Starts connecting to a PEER address. Names are resolved off the loop. The caller must set an owner at once. Errors:
  * ERR_INVALID (malformed address), ERR_BUSY (NET_CONNS_MAX are open), ERR_NOMEM.

@@ -47,7 +47,8 @@ static void accept_client(void *ctx, struct net_conn *conn) {
 
 /* If no interface has an address, use the one in the member table, or loopback. The periodic check updates it later. */
 static void find_address(struct node *n, const char *bound, const struct member *self) {
-    if (net_address(n->params.net, false, n->own.addr, sizeof(n->own.addr)) == 0) {
+    const bool is_verified = self && members_count(roster_members(n->roster)) > 1;
+    if (own_address_start(&n->address, n->peers, is_verified ? self->addr : NULL, n->own.addr)) {
         return;
     }
     if (self) {
@@ -254,6 +255,11 @@ static void directory_complete(struct node *n) {
 
 void boot_admitted(void *node, const struct swarm_row *swarm) {
     struct node *n = node;
+    const struct member *self = members_find(roster_members(n->roster), swarm->self);
+    if (n->watched && self) {
+        (void)own_address_start(&n->address, n->peers, self->addr,
+                                n->own.addr); /* The join may have chosen another one. */
+    }
     n->swarm = *swarm;
     generation_first(n, directory_complete);
 }

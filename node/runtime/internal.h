@@ -12,6 +12,7 @@
 #include "node/base/codec.h"
 #include "node/base/corruption.h"
 #include "node/base/metrics.h"
+#include "node/peers/own_address.h"
 #include "node/runtime/local_rows.h"
 #include "node/runtime/monitor_internal.h"
 #include "node/runtime/node.h"
@@ -50,6 +51,7 @@ struct node {
     char listen[MEMBER_ADDR_SIZE], local[MEMBER_ADDR_SIZE], host[MEMBER_HOST_SIZE];
     struct member own; /* this node's own description for the member table */
     bool watched;      /* its address follows the machine's interfaces */
+    struct own_address address;
     char seeds[PEERS_ADDRS][MEMBER_ADDR_SIZE];
     struct ticket ticket; /* from params.join, or from enrol.c */
     enum node_state state;

@@ -522,6 +522,7 @@ static int make_peers(struct node *n) {
 static int make_roster(struct node *n) {
     const struct node_params *params = &n->params;
     struct roster_params roster = {.clock = params->clock,
+                                   .address = &n->address,
                                    .random = params->random,
                                    .timers = &n->timers,
                                    .disk = params->disk,

@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "node/peers/own_address.h"
 #include "node/swarm/internal.h"
 
 #define INVITE_USES_MAX 10000
@@ -74,6 +75,19 @@ static void add_host(struct ticket *ticket, const uint8_t id[32], const char *ad
     }
 }
 
+/* The holder may reach only another network of this machine, such as a VPN. One of these displaces a member. */
+static void add_other_addresses(const struct roster *r, struct ticket *ticket) {
+    const struct net_addresses *all = &r->params.address->all;
+    if (all->count > 1) {
+        ticket->host_count = MIN(ticket->host_count, TICKET_HOSTS_MAX - 1);
+    }
+    for (uint32_t i = 0; i < all->count; i++) {
+        if (strcmp(all->addrs[i], r->own.addr) != 0) {
+            add_host(ticket, r->own.id, all->addrs[i]);
+        }
+    }
+}
+
 /* Lists this node and other reachable members. The random start spreads different tickets over different members. */
 static void add_hosts(struct roster *r, struct ticket *ticket) {
     size_t count = members_count(r->members);
@@ -83,7 +97,8 @@ static void add_hosts(struct roster *r, struct ticket *ticket) {
     }
 
     const struct member *own = members_find(r->members, r->swarm.self);
-    if (!own || !member_behind_nat(own)) {
+    const bool is_listed = !own || !member_behind_nat(own);
+    if (is_listed) {
         add_host(ticket, r->own.id, r->own.addr);
     }
     for (size_t i = 0; i < count; i++) {
@@ -91,6 +106,9 @@ static void add_hosts(struct roster *r, struct ticket *ticket) {
         if (member->node != r->swarm.self && member->state == MEMBER_UP && peers_alive(r->params.peers, member->node)) {
             add_host(ticket, member->id, member->addr);
         }
+    }
+    if (is_listed) {
+        add_other_addresses(r, ticket);
     }
 }
 

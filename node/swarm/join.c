@@ -1,6 +1,7 @@
 /* The joining node's side of a join (see admit.c): presents the ticket at each address in turn. */
 #include <string.h>
 
+#include "node/peers/own_address.h"
 #include "node/swarm/internal.h"
 
 #define JOIN_RESPONSE_MS 20000
@@ -10,6 +11,7 @@ static void prove_ticket(void *ctx, const uint8_t handshake[32], struct join_req
     r->joining.walk.proved = true;
     memcpy(out->ticket, r->joining.ticket->id, sizeof(out->ticket));
     ticket_prove(r->joining.ticket->secret, handshake, out->proof);
+    own_address_propose(r->params.address, r->own.addr);
     out->row = r->own;
     if (r->joining.behind_nat) {
         memset(out->row.addr, 0, sizeof(out->row.addr));
@@ -144,6 +146,14 @@ static void join_failed(struct roster *r, int status) {
     }
 }
 
+/* The ticket ends with further addresses of its creator. They do not help once a member has failed to dial back. */
+static bool is_redundant(const struct roster *r) {
+    const struct ticket *ticket = r->joining.ticket;
+    const uint32_t at = r->joining.walk.address;
+    return r->joining.status == ERR_NOT_THERE && at < ticket->host_count &&
+           memcmp(ticket->hosts[at].id, ticket->hosts[0].id, sizeof(ticket->hosts[0].id)) == 0;
+}
+
 /* Moves on to the next host, and keeps the most informative error in case all of them fail. */
 static void host_failed(struct roster *r, const char *address, int status) {
     const bool explains_more = !is_unreachable(status) && (r->joining.walk.proved || is_unreachable(r->joining.status));
@@ -153,6 +163,9 @@ static void host_failed(struct roster *r, const char *address, int status) {
     }
 
     (void)ticket_walk_advance(r->joining.ticket, &r->joining.walk, status);
+    while (is_redundant(r)) {
+        (void)ticket_walk_advance(r->joining.ticket, &r->joining.walk, ERR_NOT_THERE);
+    }
     if (ticket_walk_address(r, r->joining.ticket, &r->joining.walk)) {
         join_next(r);
     } else {
@@ -177,6 +190,13 @@ static void join_response(void *ctx, int status, const uint8_t *body, size_t siz
     int rc = status;
     if (rc == 0) {
         rc = join_reply_decode(body, size, &reply);
+    }
+    if (rc == ERR_NOT_THERE && own_address_reject(r->params.address, r->own.addr)) {
+        join_next(r);
+        return;
+    }
+    if (rc == ERR_AUTH && !r->joining.walk.proved && own_address_is_known(r->params.address, address)) {
+        rc = ERR_UNREACHABLE; /* Private networks share addresses, so this node has dialled itself. */
     }
     if (is_host_specific(rc)) {
         host_failed(r, address, rc);

@@ -49,6 +49,7 @@ struct roster_params {
     struct disk *disk;
     const struct identity *identity;
     struct peers *peers;
+    struct own_address *address;
     struct groups *groups;
     struct chunks *chunks;
     struct log *log;

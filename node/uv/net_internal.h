@@ -196,8 +196,7 @@ struct net {
     uint32_t turn_count;
     uint32_t listener_count;
     struct net_discovery discovery;
-    char self[NET_ADDR_SIZE]; /* the last result of net_address(), or "" */
-    char *read_buffer;        /* shared, because libuv delivers each read before it requests another buffer */
+    char *read_buffer; /* shared, because libuv delivers each read before it requests another buffer */
     struct net_segment *spare[NET_SPARE_SEGMENTS];
     uint32_t spare_count;
 };
@@ -205,8 +204,9 @@ struct net {
 /* net.c */
 void net_on_timer(uv_timer_t *timer); /* handles the deadlines that have passed */
 
-/* net_self.c: guesses this machine's reachable address and stores it in n->self. ERR_NOT_FOUND, ERR_IO. */
-int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port);
+/* net_self.c */
+int net_self_list(const struct net_addr *bound, struct net_addresses *out); /* as net_addresses() */
+void net_self_format(const struct sockaddr *sa, uint16_t port, char out[NET_ADDRESS_SIZE]);
 
 /* net_discovery.c */
 void net_discovery_shut(struct net *n);

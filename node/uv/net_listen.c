@@ -244,10 +244,9 @@ int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_c
     return 0;
 }
 
-int net_address(struct net *n, bool stay, char *ret_addr, size_t size) {
+static int find_bound_address(struct net *n, struct net_addr *out) {
     struct net_listener *l;
-    struct net_addr bound = {0};
-    int bound_size = sizeof(bound.in6);
+    int bound_size = sizeof(out->in6);
     SLIST_FOREACH(l, &n->listeners, link) {
         if (l->kind == NET_PEER) {
             break;
@@ -257,17 +256,26 @@ int net_address(struct net *n, bool stay, char *ret_addr, size_t size) {
         return ERR_NOT_FOUND;
     }
 
-    CHECK(uv_tcp_getsockname(&l->handle.tcp, &bound.sa, &bound_size) == 0);
-    bool v6 = bound.sa.sa_family == AF_INET6;
-    bound.numeric = true;
-    if (net_addr_is_wildcard(&bound)) {
-        TRY(net_guess_self(n, stay, v6, ntohs(v6 ? bound.in6.sin6_port : bound.in.sin_port)));
-    } else {
-        net_addr_format(&bound.sa, n->self);
+    *out = (struct net_addr){.numeric = true};
+    CHECK(uv_tcp_getsockname(&l->handle.tcp, &out->sa, &bound_size) == 0);
+    out->port_number = ntohs(out->sa.sa_family == AF_INET6 ? out->in6.sin6_port : out->in.sin_port);
+    return 0;
+}
+
+int net_addresses(struct net *n, struct net_addresses *out) {
+    struct net_addr bound;
+    TRY(find_bound_address(n, &bound));
+    return net_self_list(&bound, out);
+}
+
+int net_local_address(const struct net_conn *c, char out[NET_ADDRESS_SIZE]) {
+    struct net_addr bound, local = {0};
+    int size = sizeof(local.in6);
+    CHECK(c->kind == NET_PEER);
+    TRY(find_bound_address(c->net, &bound));
+    if (uv_tcp_getsockname(&c->handle.tcp, &local.sa, &size) != 0) {
+        return ERR_IO;
     }
-    if (strlen(n->self) >= size) {
-        return ERR_TOO_LARGE;
-    }
-    memcpy(ret_addr, n->self, strlen(n->self) + 1);
+    net_self_format(&local.sa, bound.port_number, out);
     return 0;
 }

@@ -1,4 +1,4 @@
-/* Guesses the address at which other nodes can reach this machine. */
+/* Lists the addresses at which other nodes may reach this machine. */
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "crypto/errors.h"
 #include "node/uv/net_internal.h"
 
-enum { RANK_NONE, RANK_LOOPBACK, RANK_V6, RANK_V4, RANK_ROUTE, RANK_SAME };
+enum { RANK_NONE, RANK_LOOPBACK, RANK_V6, RANK_V4, RANK_ROUTE };
 
 static int address_rank(const struct ifaddrs *interface, bool v6_too) {
     if (!interface->ifa_addr || !(interface->ifa_flags & IFF_UP)) {
@@ -31,7 +31,8 @@ static int address_rank(const struct ifaddrs *interface, bool v6_too) {
     return RANK_V6;
 }
 
-static void format(const struct sockaddr *sa, uint16_t port, char out[NET_ADDR_SIZE]) {
+void net_self_format(const struct sockaddr *sa, uint16_t port, char out[NET_ADDRESS_SIZE]) {
+    char text[NET_ADDR_SIZE];
     struct net_addr addr = {0};
     CHECK(sa->sa_family == AF_INET || sa->sa_family == AF_INET6);
     if (sa->sa_family == AF_INET) {
@@ -41,10 +42,12 @@ static void format(const struct sockaddr *sa, uint16_t port, char out[NET_ADDR_S
         memcpy(&addr.in6, sa, sizeof(addr.in6));
         addr.in6.sin6_port = htons(port);
     }
-    net_addr_format(&addr.sa, out);
+    net_addr_format(&addr.sa, text);
+    CHECK(strlen(text) < NET_ADDRESS_SIZE);
+    memcpy(out, text, strlen(text) + 1);
 }
 
-static bool find_source_address(const char *destination, uint16_t port, char out[NET_ADDR_SIZE]) {
+static bool find_source_address(const char *destination, uint16_t port, char out[NET_ADDRESS_SIZE]) {
     struct net_addr to = {0};
     struct sockaddr_storage own = {0};
     socklen_t size = sizeof(own);
@@ -61,7 +64,7 @@ static bool find_source_address(const char *destination, uint16_t port, char out
     if (getsockname(fd, (struct sockaddr *)&own, &size) != 0) {
         goto done;
     }
-    format((const struct sockaddr *)&own, port, out);
+    net_self_format((const struct sockaddr *)&own, port, out);
     found = true;
 done:
     (void)close(fd);
@@ -73,7 +76,7 @@ done:
  * as a container bridge, may be unreachable. No packet is sent, and the two destinations are reserved for documentation
  * (RFC 5737, RFC 3849).
  */
-static void find_default_source(bool v6, uint16_t port, char out[NET_ADDR_SIZE]) {
+static void find_default_source(bool v6, uint16_t port, char out[NET_ADDRESS_SIZE]) {
     out[0] = '\0';
     const bool found = find_source_address("192.0.2.1:9", port, out);
     if (!found && v6) {
@@ -82,15 +85,11 @@ static void find_default_source(bool v6, uint16_t port, char out[NET_ADDR_SIZE])
 }
 
 /* Chooses loopback only if there is no other interface, in which case the whole swarm must be on this machine. */
-int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port) {
-    struct ifaddrs *interfaces;
-    char text[NET_ADDR_SIZE], default_source[NET_ADDR_SIZE], best[NET_ADDR_SIZE] = "";
+static const struct ifaddrs *find_best(const struct ifaddrs *interfaces, bool v6, uint16_t port) {
+    char text[NET_ADDRESS_SIZE], default_source[NET_ADDRESS_SIZE];
+    const struct ifaddrs *best = NULL;
     int best_rank = RANK_NONE;
     bool has_other_interfaces = false;
-    if (getifaddrs(&interfaces) != 0) {
-        return ERR_IO;
-    }
-
     find_default_source(v6, port, default_source);
     for (const struct ifaddrs *i = interfaces; i; i = i->ifa_next) {
         int rank = address_rank(i, v6);
@@ -100,23 +99,61 @@ int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port) {
         if (rank == RANK_NONE) {
             continue;
         }
-        format(i->ifa_addr, port, text);
+        net_self_format(i->ifa_addr, port, text);
         if (strcmp(text, default_source) == 0) {
             rank = RANK_ROUTE;
         }
-        if (stay && rank > RANK_LOOPBACK && strcmp(text, n->self) == 0) {
-            rank = RANK_SAME;
-        }
         if (rank > best_rank) {
-            memcpy(best, text, sizeof(best));
+            best = i;
             best_rank = rank;
         }
     }
-    freeifaddrs(interfaces);
+    return best_rank == RANK_LOOPBACK && has_other_interfaces ? NULL : best;
+}
 
-    if (best_rank == RANK_NONE || (best_rank == RANK_LOOPBACK && has_other_interfaces)) {
-        return ERR_NOT_FOUND;
+static void add_address(const struct sockaddr *sa, uint16_t port, struct net_addresses *out) {
+    char text[NET_ADDRESS_SIZE] = "";
+    net_self_format(sa, port, text);
+    for (uint32_t i = 0; i < out->count; i++) {
+        if (strcmp(out->addrs[i], text) == 0) {
+            return;
+        }
     }
-    memcpy(n->self, best, sizeof(n->self));
-    return 0;
+    if (out->count < NET_ADDRESSES_MAX) {
+        memcpy(out->addrs[out->count++], text, sizeof(text));
+    }
+}
+
+/* A tunnel has no broadcasts, unlike the bridge of a container. */
+static void add_others(const struct ifaddrs *interfaces, bool v6, uint16_t port, bool only_tunnels,
+                       struct net_addresses *out) {
+    for (int rank = RANK_V4; rank >= RANK_V6; rank--) {
+        for (const struct ifaddrs *i = interfaces; i; i = i->ifa_next) {
+            if (address_rank(i, v6) == rank && !(only_tunnels && (i->ifa_flags & IFF_BROADCAST))) {
+                add_address(i->ifa_addr, port, out);
+            }
+        }
+    }
+}
+
+int net_self_list(const struct net_addr *bound, struct net_addresses *out) {
+    struct ifaddrs *interfaces;
+    memset(out, 0, sizeof(*out));
+    if (!net_addr_is_wildcard(bound)) {
+        add_address(&bound->sa, bound->port_number, out);
+        return 0;
+    }
+    if (getifaddrs(&interfaces) != 0) {
+        return ERR_IO;
+    }
+
+    const bool v6 = bound->sa.sa_family == AF_INET6;
+    const struct ifaddrs *best = find_best(interfaces, v6, bound->port_number);
+    if (best) {
+        add_address(best->ifa_addr, bound->port_number, out);
+        add_others(interfaces, v6, bound->port_number, true, out);
+        add_others(interfaces, v6, bound->port_number, false, out);
+    }
+    freeifaddrs(interfaces);
+    return out->count > 0 ? 0 : ERR_NOT_FOUND;
 }

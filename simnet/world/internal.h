@@ -90,6 +90,7 @@ struct sim_host {
     uint32_t number;
     uint32_t place; /* N in the address "nodeN", or 0 if the host has no address. */
     uint16_t port;
+    bool has_vpn;
     struct sim_link client_link;
     char addr[SIM_ADDR_SIZE];
     bool up;

@@ -293,17 +293,17 @@ static int parse_addr(const char *addr, char *host, size_t host_size, uint32_t *
     return 0;
 }
 
-/* Returns N for the name "nodeN", or 0 for any other name. */
-static uint32_t place_by_name(const char *name) {
+/* Returns N for a name such as "nodeN", or 0 for any other name. */
+static uint32_t place_by_name(const char *name, const char *prefix) {
     char expected[SIM_ADDR_SIZE];
-    if (strncmp(name, "node", 4) != 0) {
+    if (strncmp(name, prefix, strlen(prefix)) != 0) {
         return 0;
     }
-    unsigned long place = strtoul(name + 4, NULL, 10);
+    unsigned long place = strtoul(name + strlen(prefix), NULL, 10);
     if (place < 1 || place > UINT32_MAX) {
         return 0;
     }
-    snprintf(expected, sizeof(expected), "node%lu", place);
+    snprintf(expected, sizeof(expected), "%s%lu", prefix, place);
     return strcmp(expected, name) == 0 ? (uint32_t)place : 0;
 }
 
@@ -338,7 +338,15 @@ uint32_t sim_host_router(const struct sim_host *h) {
     return h->router;
 }
 
-static bool admits(const struct sim_host *to, const struct sim_host *from) {
+void sim_host_set_vpn(struct sim_host *h, bool has_vpn) {
+    sim_record_event(h->sim, SIM_FAULT, h->number, has_vpn, "vpn", 3);
+    h->has_vpn = has_vpn;
+}
+
+static bool admits(const struct sim_host *to, const struct sim_host *from, bool is_in_vpn) {
+    if (is_in_vpn) {
+        return !to->hidden && to->has_vpn && from->has_vpn;
+    }
     return !to->hidden && (to->router == 0 || to->router == from->router);
 }
 
@@ -380,13 +388,25 @@ int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_c
     return 0;
 }
 
-int net_address(struct net *n, bool stay, char *ret_addr, size_t size) {
-    (void)stay; /* A simulated host has only one address. */
+static int format_own(const struct net *n, bool is_in_vpn, char out[NET_ADDRESS_SIZE]) {
     if (n->dead || !n->accept[NET_PEER].cb || n->host->place == 0) {
         return ERR_NOT_FOUND;
     }
-    int length = snprintf(ret_addr, size, "node%u:%u", (unsigned)n->host->place, (unsigned)n->peer_port);
-    return length >= 0 && (size_t)length < size ? 0 : ERR_TOO_LARGE;
+    snprintf(out, NET_ADDRESS_SIZE, "%s%u:%u", is_in_vpn ? "vpn" : "node", (unsigned)n->host->place,
+             (unsigned)n->peer_port);
+    return 0;
+}
+
+int net_addresses(struct net *n, struct net_addresses *out) {
+    *out = (struct net_addresses){.count = n->host->has_vpn ? 2 : 1};
+    for (uint32_t i = 0; i < out->count; i++) {
+        TRY(format_own(n, i > 0, out->addrs[i]));
+    }
+    return 0;
+}
+
+int net_local_address(const struct net_conn *c, char out[NET_ADDRESS_SIZE]) {
+    return format_own(c->net, c->stream->is_in_vpn, out);
 }
 
 int net_connect(struct net *n, const char *addr, struct net_conn **ret_conn) {
@@ -403,12 +423,14 @@ int net_connect(struct net *n, const char *addr, struct net_conn **ret_conn) {
     if (n->conn_count >= NET_CONNS_MAX) {
         return ERR_BUSY;
     }
-    uint32_t place = place_by_name(host), to = host_at(n->sim, place);
+    const bool is_in_vpn = place_by_name(host, "vpn") != 0;
+    uint32_t place = place_by_name(host, is_in_vpn ? "vpn" : "node"), to = host_at(n->sim, place);
     uint32_t instead = to == 0 ? 0 : sim_path(n->sim, n->host->number, to)->instead;
     to = instead != 0 ? instead : to;
-    to = to != 0 && admits(&n->sim->hosts[to - 1], n->host) ? to : 0;
+    to = to != 0 && admits(&n->sim->hosts[to - 1], n->host, is_in_vpn) ? to : 0;
     struct stream *st = stream_new(n, NET_PEER, to == 0 ? n->host->number : to, (uint16_t)port);
     struct net_conn *c = &st->ends[0];
+    st->is_in_vpn = is_in_vpn;
     snprintf(c->name, sizeof(c->name), "%s", addr);
     if (to == 0) {
         end_fail(c, ERR_UNREACHABLE, n->sim->now_us + (place == 0 ? SIM_UNKNOWN_NAME_US : SIM_CONNECT_US));

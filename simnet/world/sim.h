@@ -178,6 +178,8 @@ bool sim_host_hidden(const struct sim_host *h);
  */
 void sim_host_set_router(struct sim_host *h, uint32_t router);
 uint32_t sim_host_router(const struct sim_host *h);
+/* Gives the host a second address, "vpn<place>", at which the other hosts of the VPN reach it through any router. */
+void sim_host_set_vpn(struct sim_host *h, bool has_vpn);
 uint32_t sim_host_place(const struct sim_host *h); /* Initially the host's number. */
 /* Returns a store, to inspect or corrupt between events. Stores survive crashes. */
 struct store *sim_host_store(struct sim_host *h, enum disk_env env);

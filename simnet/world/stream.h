@@ -70,6 +70,7 @@ struct stream {
     struct event handshake;
     bool accepting; /* The SYN has arrived, and the SYN-ACK is in flight. */
     uint16_t port;
+    bool is_in_vpn;
     uint32_t places[2];  /* The hosts' addresses when the connection was made. */
     bool forgotten;      /* A router has dropped its state for this connection. */
     struct blob *shared; /* The memory of net_share, or NULL. */

@@ -160,12 +160,12 @@ TEST(text_that_is_no_address_is_refused, set_up, tear_down) {
 
 TEST(a_listener_is_reachable_at_its_reported_address, set_up, tear_down) {
     struct fixture *f = *state;
-    char addr[64];
-    assert_int_equal(net_address(f->w->net, false, addr, sizeof(addr)), ERR_NOT_FOUND);
+    struct net_addresses all;
+    assert_int_equal(net_addresses(f->w->net, &all), ERR_NOT_FOUND);
     listen_peer(f, STAY_QUIET);
-    assert_int_equal(net_address(f->w->net, false, addr, sizeof(addr)), 0);
-    assert_string_equal(addr, f->addr);
-    assert_int_equal(net_address(f->w->net, false, addr, 5), ERR_TOO_LARGE);
+    assert_int_equal(net_addresses(f->w->net, &all), 0);
+    assert_int_equal(all.count, 1);
+    assert_string_equal(all.addrs[0], f->addr);
 }
 
 TEST(a_port_in_use_is_refused, set_up, tear_down) {

@@ -302,13 +302,13 @@ TEST(a_killed_process_closes_its_connections) {
 
 TEST(an_address_is_where_a_host_is_by_now) {
     struct fixture f;
-    char addr[SIM_ADDR_SIZE];
+    struct net_addresses all;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
     sim_host_readdress(sim_host(f.sim, 2), 9, 0);
     assert_string_equal(sim_host_addr(sim_host(f.sim, 2)), "node9:7440");
-    assert_int_equal(net_address(f.nets[2], false, addr, sizeof(addr)), 0);
-    assert_string_equal(addr, "node9:7440");
+    assert_int_equal(net_addresses(f.nets[2], &all), 0);
+    assert_string_equal(all.addrs[0], "node9:7440");
     end_send(near, 100);
     end_send(far, 100);
     struct end *old = dial(&f, 1, "node2:7440"), *new = dial(&f, 1, "node9:7440");
@@ -324,7 +324,7 @@ TEST(an_address_is_where_a_host_is_by_now) {
     assert_int_equal(near->status, ERR_IO);
     assert_int_equal(far->status, ERR_IO);
     sim_host_readdress(sim_host(f.sim, 2), 0, 0);
-    assert_int_equal(net_address(f.nets[2], false, addr, sizeof(addr)), ERR_NOT_FOUND);
+    assert_int_equal(net_addresses(f.nets[2], &all), ERR_NOT_FOUND);
     struct end *lost = dial(&f, 2, "node1:7440");
     run_for(&f, 20 * SIM_SECOND);
     assert_int_equal(lost->status, ERR_UNREACHABLE);
