@@ -110,6 +110,12 @@ static int read_list(MDB_txn *txn, uint64_t commit, uint32_t page_size, struct t
     return sum_page(out->page, page_size, &out->sum);
 }
 
+/* A reader gets its id first, and then copies the meta page. Later commits may have replaced that page in between. */
+static bool is_overtaken(const struct table_list *last, MDB_txn *txn) {
+    MDB_envinfo info;
+    return mdb_env_info(mdb_txn_env(txn), &info) == 0 && info.me_last_txnid > last->commit;
+}
+
 /* LMDB may crash on a corrupt list, so the checksum comes first. A corrupt meta page can lead to an older list. */
 int table_list_begin(const struct table_list *last, MDB_txn *txn, bool write, uint32_t page_size,
                      struct table_list *out) {
@@ -118,9 +124,12 @@ int table_list_begin(const struct table_list *last, MDB_txn *txn, bool write, ui
         return read_list(txn, commit, page_size, out);
     }
     TRY(table_list_verify(last, page_size));
-    if (!table_list_is_used(last, txn, page_size)) {
+    if (table_list_is_used(last, txn, page_size)) {
+        *out = *last;
+        return 0;
+    }
+    if (!is_overtaken(last, txn)) {
         return MDB_CORRUPTED;
     }
-    *out = *last;
-    return 0;
+    return read_list(txn, commit, page_size, out);
 }
