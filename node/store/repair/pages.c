@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "crypto/check.h"
-#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
@@ -284,18 +283,6 @@ bool pages_leaf_is_intact(const uint8_t *page, uint64_t number, uint32_t page_si
 
 /* ---- trees ------------------------------------------------------------------------------------------------------- */
 
-bool pages_head_is_valid(const struct tree_head *head, uint16_t flags) {
-    return head->flags == flags && head->depth <= DEPTH_MAX && (head->root == NO_PAGE) == (head->depth == 0);
-}
-
-bool pages_is_root_of(const struct tree_head *head, const struct page_head *root) {
-    const uint64_t children_by_depth[] = {0, head->entries, head->leaves, head->branches - 1};
-    if (root->number != head->root || root->kind != (head->depth == 1 ? KIND_LEAF : KIND_BRANCH)) {
-        return false;
-    }
-    return head->depth >= COUNT_OF(children_by_depth) || node_count(root) == children_by_depth[head->depth];
-}
-
 /*
  * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
  * the page has no other use. An unreadable page is not rewritten here, because a later read may succeed (I23).
@@ -519,9 +506,6 @@ static void check_nodes(struct page_tree *t, const uint8_t *page, uint64_t numbe
                         struct key_range bounds) {
     const struct page_head h = head_of(page);
     bool leaf = depth == t->head.depth;
-    if (depth == 1 && t->name.size > 0 && !pages_is_root_of(&t->head, &h)) {
-        report_page_fault(t->walk, number, "the root of a table does not match its header");
-    }
     if (leaf) {
         t->leaves++;
     } else {
@@ -567,7 +551,7 @@ static const char *load_page(const struct page_tree *t, uint64_t number, bool le
 static void check_page(struct page_tree *t, uint64_t number, unsigned depth, struct key_range bounds) {
     struct page_walk *w = t->walk;
     bool claimed = claim(w, number, 1);
-    uint8_t *page = malloc(w->page_size);
+    uint8_t *page = calloc(1, w->page_size);
     if (!page) {
         w->error = ERR_NOMEM;
         return;
@@ -576,6 +560,15 @@ static void check_page(struct page_tree *t, uint64_t number, unsigned depth, str
     const char *fault = "the page is out of range or referenced twice";
     if (claimed) {
         fault = load_page(t, number, depth == t->head.depth, bounds, page);
+    }
+    const struct page_head h = head_of(page);
+    if (!fault && depth == 1 && t->name.size > 0 && !pages_is_root_of(&t->head, &h)) {
+        fault = "the root of a table does not match its header";
+    }
+    /* A corrupt header may lead to an intact page. Its own table, or the search for unclaimed leaves, must find it. */
+    const bool may_be_misled = depth == 1 || (h.kind == KIND_LEAF && depth < t->head.depth);
+    if (fault && claimed && may_be_misled && t->name.size > 0 && w->used) {
+        w->used[number / 8] &= (uint8_t) ~(1u << number % 8);
     }
     if (fault) {
         report_page_fault(w, number, fault);
@@ -812,7 +805,7 @@ static void visit_all_leaves(struct page_walk *w) {
 static void check_trees(struct page_walk *w) {
     static const struct slice none = {0};
     const struct pages_visit *visit = w->options->visit;
-    struct meta meta;
+    struct meta meta = {0};
     bool found;
     if (w->from) {
         found = read_live_meta(w, &meta);

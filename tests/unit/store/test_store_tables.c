@@ -220,6 +220,23 @@ TEST(the_opening_reports_an_older_root_with_as_many_rows, setup, teardown) {
     assert_true(w->report.incomplete);
 }
 
+TEST(a_wrong_depth_loses_no_row, setup, teardown) {
+    struct world *w = *state;
+    flip(w, head_at(w, "names") + offsetof(struct tree_head, depth), 1);
+    assert_int_equal(reopen(w), 0);
+    assert_true(w->report.copied && !w->report.incomplete);
+    assert_int_equal(read_rows(w, false), 0);
+}
+
+TEST(the_root_of_another_table_loses_no_row, setup, teardown) {
+    struct world *w = *state;
+    const uint64_t other = number_at(w, root_at(w, "names"));
+    write_at(w, root_at(w, HEAP_SEGMENTS_NAME), &other, sizeof(other));
+    assert_int_equal(reopen(w), 0);
+    assert_true(w->report.copied && !w->report.incomplete);
+    assert_int_equal(read_rows(w, false), 0);
+}
+
 static int ignore_row(void *ctx, const struct pages_row *row) {
     (void)ctx;
     (void)row;
