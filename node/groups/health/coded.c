@@ -195,16 +195,36 @@ void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct cod
 
 /* ---- space for decoding ------------------------------------------------------------------------------------------ */
 
-/* Returns the bytes that this node gains by decoding all chunks whose code is too wide for the placement. */
-static uint64_t decoding_growth(const struct groups *g) {
-    uint64_t growth = 0;
-    for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
-        const struct replica *r = g->replicas[group];
-        for (unsigned k = SHARD_K_MAX; r && k >= SHARD_K_MIN && k > groups_placed_k(g, group); k--) {
-            growth += coded_marks_of(r)->bytes[k] - coded_marks_of(r)->bytes[k] / k;
+/* The chunks of one replica whose code is too wide for the placement. */
+struct wide_chunks {
+    uint64_t shard_bytes, growth_bytes; /* now, and by decoding */
+};
+
+static struct wide_chunks wide_chunks_of(const struct replica *r) {
+    struct wide_chunks wide = {0};
+    for (unsigned k = SHARD_K_MIN; r && k <= SHARD_K_MAX; k++) {
+        const uint64_t bytes = coded_marks_of(r)->bytes[k];
+        if (bytes > 0 && k > groups_placed_k(r->groups, r->group)) {
+            wide.shard_bytes += bytes / k;
+            wide.growth_bytes += bytes - bytes / k;
         }
     }
-    return growth;
+    return wide;
+}
+
+/* Estimates from the local arcs the bytes that a node gains by decoding all such chunks. The arcs that it leaves free
+ * their shards instead. */
+static uint64_t decoding_growth(const struct groups *g, uint32_t node) {
+    uint64_t gained_bytes = 0, freed_bytes = 0;
+    for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
+        const struct wide_chunks wide = wide_chunks_of(g->replicas[group]);
+        if (wide.growth_bytes > 0 && route_has_node(groups_route(g, group), node) && !groups_places(g, group, node)) {
+            freed_bytes += wide.shard_bytes;
+        } else {
+            gained_bytes += wide.growth_bytes;
+        }
+    }
+    return saturating_sub(gained_bytes, freed_bytes);
 }
 
 static uint64_t space_below_limit(const struct member *member, uint64_t used, enum disk_state disk) {
@@ -236,18 +256,40 @@ static uint64_t space_of(const struct groups *g, uint32_t node) {
     return MIN(allowed_bytes, ping->usable_bytes);
 }
 
-/* A voter that leaves needs no full copies, and its lack of space may be the reason why it leaves. */
+static bool has_unfit_voter(const struct groups *g, uint32_t group) {
+    const struct route *route = groups_route(g, group);
+    for (unsigned i = 0; i < route->count; i++) {
+        if (groups_is_unfit(g, route->nodes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Such a node needs no full copies, and a full disk may be the reason why it leaves. */
+static bool is_leaving(const struct groups *g, uint32_t group, uint32_t node) {
+    const struct member *member = groups_member(g, node);
+    if (!member || groups_places(g, group, node)) {
+        return false;
+    }
+    return member->state == MEMBER_DRAINING || member->fit.is_limited || has_unfit_voter(g, group);
+}
+
 bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
     const struct replica *r = g->replicas[group];
-    const uint64_t growth = decoding_growth(g);
-    if (!r || (groups_places(g, group, g->self) && !disk_has_space(g->params.disk, DISK_CHUNKS, growth))) {
+    if (!r) {
         return false;
     }
     const struct raft_config *config = raft_config(r->raft);
     for (uint32_t i = 0; i < config->count; i++) {
         const uint32_t node = config->replicas[i].node;
-        if ((config->replicas[i].flags & RAFT_VOTER) && groups_places(g, group, node) && growth > space_of(g, node)) {
+        if (!(config->replicas[i].flags & RAFT_VOTER) || is_leaving(g, group, node)) {
+            continue;
+        }
+        const uint64_t all_bytes = decoding_growth(g, node), own_bytes = wide_chunks_of(r).growth_bytes;
+        const uint64_t growth = MAX(all_bytes, own_bytes);
+        if (growth > space_of(g, node) || (node == g->self && !disk_has_space(g->params.disk, DISK_CHUNKS, growth))) {
             return false;
         }
     }
