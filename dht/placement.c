@@ -266,7 +266,7 @@ static struct arc_strength strength_of_voters(const struct members *members, str
     return strength_of(members, nodes);
 }
 
-/* The first layer reflects only the operator's decisions, such as a lower replica count, so it may weaken the arc. */
+/* The first layer has no limits. It may weaken the arc, because a lower replica count or a new role must apply. */
 struct arc_nodes placement_goal(const struct placement *p, const struct members *members, uint32_t arc,
                                 const uint32_t *voters, unsigned count) {
     CHECK(arc < p->arcs && count <= DOMAINS_VOTERS_MAX);

@@ -17,6 +17,7 @@
 #define SWEEP_BYTES_PER_MS ((uint64_t)1 << 20) /* A large store takes longer. */
 #define WRITERS_WAIT_MS 20000                  /* on a full disk that is about to hand arcs over */
 #define JUDGE_EVERY_MS 10000
+#define RETRY_PARTS 16 /* After the space ran out, this part more must fit before the node tries again. */
 #define NO_LIMIT UINT64_MAX
 
 #define LAST_PERCENT(x) ((x) - (x) / 100)
@@ -71,6 +72,12 @@ static struct member_fit first_fit(const struct roster *r) {
     return fit;
 }
 
+/* A file system can grow without an operator, as a ZFS dataset does when another one shrinks. */
+static bool must_judge_capacity(const struct roster *r) {
+    return r->own.capacity != r->own.allowed && r->placement &&
+           placement_strength(r->placement, r->members, DOMAIN_ZONE) != DOMAINS_ALL_IN_ONE;
+}
+
 struct member_fit fit_wanted(const struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     if (!groups_has_feature(r->params.groups, FEATURE_REAL_SPACE)) {
@@ -80,6 +87,9 @@ struct member_fit fit_wanted(const struct roster *r) {
         return first_fit(r);
     }
     struct member_fit fit = r->fit.is_pending ? r->fit.pending : row->fit;
+    if (r->own.capacity > row->capacity && must_judge_capacity(r)) {
+        fit.space = member_space(row);
+    }
     fit.keeps_metadata = is_placed_witness(r, row) || (row->fit.keeps_metadata && row->role == MEMBER_WITNESS);
     return fit;
 }
@@ -139,7 +149,8 @@ static bool follow_space(const struct fit_look *look) {
     }
     const bool was_short = !state->had_space || look->row->fit.is_limited; /* so this is no passing download */
     const bool predates_start = !state->has_matched;                       /* A restart does not renew the wait. */
-    const bool cannot_wait = has_shrunk && (predates_start || (look->is_full && was_short));
+    const bool must_decide = look->overflows && look->placed > state->accepted;
+    const bool cannot_wait = has_shrunk && (predates_start || must_decide || (look->is_full && was_short));
     if (look->now_ms < state->matched_ms + CHANGE_HOLD_MS && !cannot_wait) {
         return has_grown && (look->is_pressed || look->overflows);
     }
@@ -229,13 +240,14 @@ static void lower_limit(const struct fit_look *look) {
 /* Missing copies return as soon as they fit. Other arcs move only once a quarter more fit. */
 static uint64_t arcs_to_offer(const struct fit_look *look) {
     const uint64_t limit = look->row->fit.arcs_max, fitted = look->roster->fit.fitted;
-    if (look->is_pressed || look->fitting <= fitted + fitted / 4) {
+    if (look->is_pressed || look->fitting <= fitted + fitted / RETRY_PARTS) {
         return limit;
     }
     if (look->is_needed) {
         return NEARLY_ALL(look->disk.space_bytes) / look->survey->arc_bytes;
     }
-    return look->fitting > limit + limit / 4 ? look->fitting : limit;
+    const uint64_t known = MAX(limit, fitted);
+    return look->fitting > known + known / 4 ? look->fitting : limit;
 }
 
 static bool has_idle_limit(const struct fit_look *look) {
@@ -275,7 +287,7 @@ static void count_moves(struct fit_look *look, uint32_t arc) {
         return;
     }
     if (arc_nodes_has_learner(goal, self)) {
-        look->arriving += !survey_has_replica(r, arc);
+        look->arriving += survey_is_arriving(r, arc, goal);
         return;
     }
     look->leaving += votes;
@@ -321,7 +333,9 @@ static void adjust(struct fit_look *look) {
     }
     if (state->is_resized && look->row->capacity == state->capacity) {
         state->is_resized = false;
-        report_space(look);
+        if (!must_judge_capacity(look->roster) || may_report_space(look)) {
+            report_space(look);
+        }
     } else if (look->survey->is_complete && follow_space(look)) {
         lower_limit(look);
         raise_limit(look);

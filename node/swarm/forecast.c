@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "crypto/minmax.h"
-#include "dht/domains.h"
 #include "node/groups/health/coded.h"
 #include "node/groups/placement/rebuild_space.h"
 #include "node/swarm/survey_internal.h"
@@ -79,6 +78,27 @@ static void count_after(const struct roster *r, const struct placement *placemen
     for (size_t i = 0; i < members_count(r->members); i++) {
         const uint32_t node = members_at(r->members, i)->node;
         loads[load_index(node)].after = placement_load(placement, node);
+    }
+}
+
+/* Adds the arcs that a node must store beyond its limit, because they would be weaker without it. */
+static void count_kept(const struct roster *r, const struct placement *placement, uint32_t leaving,
+                       struct node_load *loads) {
+    for (uint32_t arc = 0; arc < UINT32_C(1) << r->swarm.settings.bits; arc++) {
+        const struct route *route = groups_route(r->params.groups, arc + 1);
+        struct route staying = {0};
+        for (unsigned k = 0; k < route->count; k++) {
+            if (route->nodes[k] != leaving) {
+                staying.nodes[staying.count++] = route->nodes[k];
+            }
+        }
+        const struct arc_nodes goal = placement_goal(placement, r->members, arc, staying.nodes, staying.count);
+        for (const uint32_t *node = goal.voters; node < goal.voters + goal.voter_count; node++) {
+            if (*node != placement_witness(placement) && !arc_nodes_has_voter(placement_nodes(placement, arc), *node)) {
+                loads[load_index(*node)].after++;
+                loads[load_index(*node)].votes++;
+            }
+        }
     }
 }
 
@@ -269,6 +289,7 @@ static int forecast_once(const struct roster *r, uint32_t leaving, uint32_t repl
     *out = (struct forecast){.host_limit = placement_host_limit(placement)};
     count_before(r, loads);
     count_after(r, placement, loads);
+    count_kept(r, placement, leaving, loads);
 
     const uint32_t *nodes = NULL;
     unsigned shards = placement_of(placement, 0, &nodes);
@@ -512,13 +533,31 @@ void forecast_add_host_loss(const struct roster *r, struct facts *facts) {
     free(loads);
 }
 
+static bool has_limits(const struct roster *r) {
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        if (is_at_limit(r, members_at(r->members, i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint32_t forecast_crowded_arcs(const struct roster *r) {
+    const uint32_t arcs = UINT32_C(1) << r->swarm.settings.bits;
+    if (!has_limits(r)) {
+        return 0;
+    }
+    struct arc_strength possible = strength_of(r->members, placement_without_limits(r->placement, 0));
+    for (uint32_t arc = 1; arc < arcs; arc++) {
+        possible = strength_min(possible, strength_of(r->members, placement_without_limits(r->placement, arc)));
+    }
     uint32_t count = 0;
-    for (uint32_t arc = 0; arc < UINT32_C(1) << r->swarm.settings.bits; arc++) {
-        const struct arc_nodes goal = groups_goal(r->params.groups, arc + 1);
-        const struct arc_nodes unlimited = placement_without_limits(r->placement, arc);
-        count += domains_strength(r->members, DOMAIN_HOST, goal.voters, goal.voter_count) <
-                 domains_strength(r->members, DOMAIN_HOST, unlimited.voters, unlimited.voter_count);
+    for (uint32_t arc = 0; arc < arcs; arc++) {
+        const struct arc_strength own = strength_of(r->members, groups_goal(r->params.groups, arc + 1));
+        const bool has_its_voters = own.quorum[DOMAIN_NODE] >= possible.quorum[DOMAIN_NODE];
+        const bool lacks_host = own.quorum[DOMAIN_HOST] < possible.quorum[DOMAIN_HOST];
+        const bool lacks_zone = own.quorum[DOMAIN_ZONE] < possible.quorum[DOMAIN_ZONE];
+        count += has_its_voters && (lacks_host || lacks_zone);
     }
     return count;
 }

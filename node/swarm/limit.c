@@ -7,14 +7,18 @@
 
 /* ---- comparing placements ---------------------------------------------------------------------------------------- */
 
-/* A lost or draining voter counts too, because its copy must be replaced. */
+/* Only an arc that has yet to arrive here may stay below its placement. A lost or draining voter counts as present,
+ * because its copy must be replaced. */
 static struct arc_strength strength_to_keep(const struct roster *r, uint32_t arc) {
     const struct route *route = groups_route(r->params.groups, arc + 1);
     const struct arc_nodes placed = placement_nodes(r->placement, arc);
+    if (!survey_is_arriving(r, arc, placed)) {
+        return strength_of(r->members, placed);
+    }
     uint32_t learners[PLACEMENT_REPLICAS_MAX];
     struct arc_nodes present = {.voters = route->nodes, .voter_count = route->count, .learners = learners};
     for (unsigned i = 0; i < placed.learner_count; i++) {
-        if (placed.learners[i] != r->swarm.self || survey_has_replica(r, arc)) {
+        if (placed.learners[i] != r->swarm.self) {
             learners[present.learner_count++] = placed.learners[i];
         }
     }
@@ -40,6 +44,7 @@ static struct arc_strength weakest_of(const struct space_survey *s, const struct
     return least;
 }
 
+/* A missing copy returns even if it enlarges the quorum, because the replica count asks for it. */
 static bool is_gain(struct arc_strength after, struct arc_strength before) {
     if (after.copies[DOMAIN_NODE] > before.copies[DOMAIN_NODE]) {
         return true;

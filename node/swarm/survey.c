@@ -42,10 +42,25 @@ uint64_t survey_data_bytes(const struct member *row, uint64_t used_bytes) {
     return saturating_sub(used_bytes, disk_budget_segment(row->capacity));
 }
 
-bool survey_has_replica(const struct roster *r, uint32_t arc) {
+static const struct raft *local_replica(const struct roster *r, uint32_t arc) {
     struct groups_summary summary;
     groups_summary(r->params.groups, arc + 1, &summary);
-    return summary.raft != NULL;
+    return summary.raft;
+}
+
+bool survey_is_arriving(const struct roster *r, uint32_t arc, struct arc_nodes placed) {
+    const struct raft *replica = local_replica(r, arc);
+    if (!arc_nodes_has_voter(placed, r->swarm.self) && !arc_nodes_has_learner(placed, r->swarm.self)) {
+        return false;
+    }
+    if (!replica) {
+        return true;
+    }
+    if (groups_member_role(r->params.groups, r->swarm.self) == MEMBER_PART_TIME) {
+        return false; /* Its learner may be an old copy. */
+    }
+    const struct raft_replica *own = raft_config_find_node(raft_config(replica), r->swarm.self);
+    return !own || own->flags == RAFT_LEARNER;
 }
 
 static struct surveyed_node *node_of(struct space_survey *s, uint32_t node) {
@@ -58,7 +73,7 @@ static void count_replicas(struct space_survey *s) {
         const struct route *route = groups_route(g, arc + 1);
         const struct arc_nodes goal = groups_goal(g, arc + 1);
         s->is_complete &= route->count > 0;
-        s->own_replicas += survey_has_replica(s->roster, arc);
+        s->own_replicas += local_replica(s->roster, arc) != NULL;
         for (unsigned k = 0; k < route->count; k++) {
             node_of(s, route->nodes[k])->votes++;
         }

@@ -18,7 +18,8 @@ bool survey_has_shrunk(const struct member *row, struct node_space disk); /* cle
 /* Gives a copy of a row the space that its node would report as soon as its share did not fit. */
 void survey_anticipate(const struct roster *r, struct member *row);
 uint64_t survey_data_bytes(const struct member *row, uint64_t used_bytes); /* without the file of an empty journal */
-bool survey_has_replica(const struct roster *r, uint32_t arc);             /* on this node, complete or not */
+/* Whether this node has yet to receive the copy that `placed` gives it. */
+bool survey_is_arriving(const struct roster *r, uint32_t arc, struct arc_nodes placed);
 
 struct surveyed_node {
     struct node_space disk;

@@ -69,20 +69,20 @@ static void draw_machine(struct disaster *d, uint32_t host) {
 
 /* ---- steps ------------------------------------------------------------------------------------------------------- */
 
-static bool store(struct disaster *d, uint64_t count) {
+static bool store(struct disaster *d, uint64_t count, uint32_t newcomer) {
     for (; count > 0 && d->file_count < INVENTORY_MAX; count--) {
         if (!inventory_try_store(d)) {
             return false;
         }
         if (d->response.status != 0) {
-            return household_check_refusal(d);
+            return household_check_refusal(d, newcomer);
         }
     }
     return true;
 }
 
 static bool store_burst(struct disaster *d) {
-    return store(d, prng_range(&d->prng, 1, BURST_FILES_MAX));
+    return store(d, prng_range(&d->prng, 1, BURST_FILES_MAX), 0);
 }
 
 static bool has_recovered(const void *plan) {
@@ -116,7 +116,7 @@ static bool join(struct disaster *d) {
     if (!stage_start_node(&d->stage, host) || (one_in(d, 3) && !suffer_faults(d))) {
         return false;
     }
-    return console_wait(d, QUIET_SECONDS) && household_await(d, before) && store(d, PROBE_FILES);
+    return console_wait(d, QUIET_SECONDS) && household_await(d, before) && store(d, PROBE_FILES, host);
 }
 
 static bool has_left(const void *node) {

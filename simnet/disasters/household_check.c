@@ -15,6 +15,8 @@
 
 #define OVERHEAD_BYTES ((uint64_t)2 << 20) /* the space for one more chunk, and the metadata */
 #define UNEVEN_FACTOR 2                    /* A few arcs are neither equally large nor evenly divided. */
+#define ANY_VOTE (RAFT_VOTER | RAFT_VOTER_OLD)
+#define ANY_REPLICA (ANY_VOTE | RAFT_LEARNER)
 #define HOSTS_MAX 16
 #define AWAIT_SECONDS 180
 #define LAYOUTS_MAX 3
@@ -100,10 +102,12 @@ bool household_has_other_steady(struct disaster *d, uint32_t host) {
     return steady_hosts(d, d->stage.swarm.count, host, 1).count > 0;
 }
 
-static bool has_replica(struct disaster *d, uint32_t host) {
+static bool has_replica(struct disaster *d, uint32_t host, uint8_t flags) {
     const struct raft_checker *checker = d->stage.swarm.raft_checker;
     for (uint32_t group = 0; group < checker->groups; group++) {
-        if (raft_config_find_node(checker_config(checker, group), swarm_node(&d->stage.swarm, host)->number)) {
+        const struct raft_replica *row =
+            raft_config_find_node(checker_config(checker, group), swarm_node(&d->stage.swarm, host)->number);
+        if (row && (row->flags & flags)) {
             return true;
         }
     }
@@ -123,14 +127,14 @@ static bool zone_has_space(struct disaster *d, uint32_t full) {
 
 /* Whether a full host must keep its replicas although the steady hosts have space (I25): its zone has no other place
  * for them, or it is part-time and they are copies beyond those of the steady hosts. */
-static bool keeps_full_host(struct disaster *d) {
+static bool keeps_full_host(struct disaster *d, uint8_t flags) {
     const unsigned steady = steady_hosts(d, d->stage.swarm.count, 0, 1).count;
     for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
         const bool is_full = space_of(d, host) <= sim_disk_chunk_bytes(sim_host(d->stage.swarm.sim, host));
-        if (!is_full || !has_replica(d, host) || has_role(d, host, MEMBER_WITNESS)) {
+        if (!is_full || !has_replica(d, host, flags) || has_role(d, host, MEMBER_WITNESS)) {
             continue;
         }
-        if (has_role(d, host, MEMBER_PART_TIME) && steady <= replicas_of(d)) {
+        if (has_role(d, host, MEMBER_PART_TIME) && steady <= MIN(replicas_of(d), 2)) {
             return true;
         }
         if (d->stage.swarm.zones > 0 && replicas_of(d) > 1 && !zone_has_space(d, host)) {
@@ -140,28 +144,25 @@ static bool keeps_full_host(struct disaster *d) {
     return false;
 }
 
-/* The hosts after it have declined their shares, so no stored data depends on them. */
-static uint32_t last_voting_host(struct disaster *d) {
-    const struct raft_checker *checker = d->stage.swarm.raft_checker;
-    uint32_t last = 1;
-    for (uint32_t group = 0; group < checker->groups; group++) {
-        const struct raft_config *config = checker_config(checker, group);
-        for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
-            if (row->flags != RAFT_LEARNER) {
-                last = MAX(last, copies_host(&d->stage.swarm, row->node));
-            }
-        }
+/* The hosts after it have declined their shares, or should have. */
+static uint32_t last_needed_host(struct disaster *d, uint32_t newcomer) {
+    uint32_t last = d->stage.swarm.count;
+    if (newcomer != 0 && UNEVEN_FACTOR * (space_of(d, newcomer) + OVERHEAD_BYTES) < stored_bytes(d)) {
+        last = newcomer - 1;
+    }
+    while (last > 1 && !has_replica(d, last, ANY_VOTE)) {
+        last--;
     }
     return last;
 }
 
-bool household_check_refusal(struct disaster *d) {
+bool household_check_refusal(struct disaster *d, uint32_t newcomer) {
     d->stage.checking = RUN_WRITING;
     console_log(d, "at %" PRIu64 " KiB: %s", stored_bytes(d) >> 10, d->response.message);
-    if (keeps_full_host(d)) {
+    if (keeps_full_host(d, ANY_VOTE)) {
         return true;
     }
-    for (uint32_t last = last_voting_host(d); last <= d->stage.swarm.count; last++) {
+    for (uint32_t last = last_needed_host(d, newcomer); last <= d->stage.swarm.count; last++) {
         if (hold_all_copies(d, steady_hosts(d, last, 0, UNEVEN_FACTOR))) {
             return stage_fail(&d->stage, "a put fails with %s, but the hosts up to %" PRIu32 " have the space for it",
                               err_name(d->response.status), last);
@@ -247,7 +248,7 @@ struct redundancy household_redundancy(struct disaster *d, uint64_t margin_bytes
 struct redundancy household_possible(struct disaster *d) {
     const struct steady_hosts hosts = steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR);
     const int copies = (int)MIN(hosts.copies, replicas_of(d));
-    if (!hold_all_copies(d, hosts) || keeps_full_host(d)) {
+    if (!hold_all_copies(d, hosts) || keeps_full_host(d, ANY_VOTE)) {
         return (struct redundancy){0};
     }
     return (struct redundancy){.spare = (copies - 1) / 2, .has_second_copy = copies > 1};
@@ -287,11 +288,12 @@ static bool needs_hardware(enum remedy_kind kind) {
 /* A full witness cannot stand in for a server, and is truly reported as long as it has a replica. */
 static bool lacks_hardware(struct disaster *d) {
     for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
-        if (has_role(d, host, MEMBER_WITNESS) && space_of(d, host) == 0 && has_replica(d, host)) {
+        if (has_role(d, host, MEMBER_WITNESS) && space_of(d, host) == 0 && has_replica(d, host, ANY_REPLICA)) {
             return true;
         }
     }
-    return keeps_full_host(d) || steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR).copies < replicas_of(d);
+    return keeps_full_host(d, ANY_REPLICA) ||
+           steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR).copies < replicas_of(d);
 }
 
 /* Whether the verdict is ok, or states truly that these machines do not suffice. */

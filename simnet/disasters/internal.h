@@ -111,7 +111,7 @@ struct redundancy household_possible(struct disaster *d); /* The steady machines
 bool household_await(struct disaster *d, struct redundancy wanted);
 bool household_has_other_steady(struct disaster *d, uint32_t host);
 /* These two check that a lack of space explains d->response. */
-bool household_check_refusal(struct disaster *d);
+bool household_check_refusal(struct disaster *d, uint32_t newcomer /* the host that has just joined, or 0 */);
 bool household_check_failed_drain(struct disaster *d, uint32_t host);
 bool household_follow_advice(struct disaster *d); /* as an operator who has no further machines */
 

@@ -146,6 +146,10 @@ void scenario_limit_weight(struct script *s) {
     sim_disk_fill(fixture_host(d, 3), disk_budget_reserve(SMALL_BYTES));
     fixture_run_for(d, 4 * SETTLE_MS);
     script_expect(s, count_votes(d, 3) == ARCS, "an arc has lost a zone");
+    sim_disk_resize(fixture_host(d, 2), 8 * SMALL_BYTES);
+    sim_disk_resize(fixture_host(d, 4), 8 * SMALL_BYTES);
+    fixture_run_for(d, 3 * SETTLE_MS);
+    script_expect(s, count_votes(d, 3) == ARCS, "an arc has lost a zone to larger disks");
     enlarge_and_end(d);
 }
 
