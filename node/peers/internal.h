@@ -222,6 +222,20 @@ struct peer {
         bool stayed;         /* the last suspicion was only a timeout: no broken session and no restart */
     } liveness;
 
+    struct peer_echo {
+        bool is_wanted, is_pending;
+        uint64_t next_ms;
+        uint64_t broke_ms;          /* when a session last broke; 0: never */
+        uint64_t unstable_until_ms; /* sessions have broken repeatedly */
+        uint32_t cut_frames;        /* bulk frames that a break has cut short since a whole chunk arrived */
+        uint32_t failures;          /* in a row */
+        uint64_t first_failed_ms;
+        uint64_t failing_ms;     /* when the failures became a finding */
+        uint64_t connected_ms;   /* its last handshake or ping */
+        uint64_t waits_until_ms; /* expiry of its report that it waits for `disk` */
+        enum disk_state disk;
+    } echo;
+
     /* addresses.c */
     struct {
         unsigned tries;  /* addresses tried since the peer was last reached or announced a move */
@@ -621,5 +635,11 @@ extern const struct link_events session_events;
 
 /* distance.c */
 void distance_tick(struct peers *p); /* called with every round of pings */
+
+/* echo.c */
+void echo_note_break(struct peer *peer, const struct link *link); /* an open session has ended abnormally */
+void echo_note_frame(const struct link *link, size_t size);
+void echo_tick(struct peer *peer);
+void echo_serve(struct peers_call *call, size_t size);
 
 #endif

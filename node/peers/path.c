@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "crypto/minmax.h"
+#include "node/peers/echo.h"
 #include "node/peers/internal.h"
 
 #define PROBE_PAUSE_MIN_MS 1000
@@ -60,7 +61,8 @@ static bool can_relay(const struct peer *relay, const struct peer *to) {
 static bool is_last_resort(const struct peer *relay, const struct peer *to) {
     bool may_be_distant = peers_has_feature(to->peers, FEATURE_NEIGHBOURS) && !address_behind_nat(to) &&
                           !observers_include(to->peers, relay->node);
-    return address_behind_nat(relay) || !relay->alive || may_be_distant;
+    return address_behind_nat(relay) || !relay->alive || may_be_distant ||
+           peers_link_is_in_doubt(to->peers, relay->node);
 }
 
 static uint32_t count_relays(const struct peer *to, bool last_resort) {

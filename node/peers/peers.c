@@ -28,6 +28,7 @@ static void close_dead_session(struct peer *peer) {
     }
     const uint64_t stale_ms = overload_timeout_ms(peer, PEERS_STALE_MS);
     if (now >= MAX(since_ms, link->opened_ms) + stale_ms && !peers_reads_delayed(peer->peers)) {
+        echo_note_break(peer, link);
         link_close(link, NULL);
     }
 }
@@ -134,6 +135,7 @@ static void ping_fire(struct timer *timer) {
             send_ping(peer, &round);
         }
         close_dead_session(peer);
+        echo_tick(peer);
         path_tick(peer);
         callback_offer(peer);
         if (peer->alive) {

@@ -548,6 +548,8 @@ int request_frame(struct link *link, const uint8_t *frame, size_t size) {
     incoming->delivering = link;
     if (req.op == OP_RELAY) {
         forward_request(p, incoming, req.body, req.body_size);
+    } else if (req.op == OP_FACTS && req.body_size > 0) {
+        echo_serve(&incoming->pub, req.body_size);
     } else {
         ev->request(ev->ctx, &incoming->pub, req.op, req.body, req.body_size);
     }

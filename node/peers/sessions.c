@@ -72,6 +72,7 @@ static int accept_member(struct link *link, const struct member *member, const s
     if (peer->in[lane]) {
         struct link *old = peer->in[lane];
         peer->in[lane] = NULL;
+        echo_note_break(peer, old);
         link_close(old, NULL); /* the peer has redialled, so the older session is stale */
         if (lane == LANE_CONTROL) {
             peer_suspected(peer);
@@ -338,6 +339,7 @@ static int session_frame(struct link *link, enum peer_kind kind, const uint8_t *
     if (!handler) {
         return ERR_PROTOCOL;
     }
+    echo_note_frame(link, size);
     return handler(link, frame, size);
 }
 
@@ -413,6 +415,14 @@ static void dialled_closed(struct peer *peer, const struct link *link, int statu
     }
 }
 
+/* ERR_CLOSED stands for both a reset and the orderly end of an idle session. */
+static bool is_break(const struct peer *peer, const struct link *link, int status) {
+    if (link->frame_began_ms != 0) {
+        return true;
+    }
+    return status == ERR_CLOSED ? !TAILQ_EMPTY(&peer->requests) : status != 0;
+}
+
 static void session_closed(struct link *link, int status) {
     if (link->node == 0) {
         return;
@@ -420,6 +430,9 @@ static void session_closed(struct link *link, int status) {
     struct peer *peer = peer_find(link->peers, link->node);
     if (!peer) {
         return;
+    }
+    if (link->opened && is_break(peer, link, status)) {
+        echo_note_break(peer, link);
     }
     if (link->dialled) {
         dialled_closed(peer, link, status);

@@ -49,7 +49,7 @@ const char *join_remedy(int status) {
     case ERR_TIMEOUT:
     case ERR_CLOSED:
         return "the node is unreachable; check that it is running and that no firewall or NAT blocks that address. If "
-               "it has moved, add --peer HOST:PORT";
+               "it has moved, add --peer HOST:PORT. If connections open and then stall, check the MTU";
     default:
         return err_text(status);
     }

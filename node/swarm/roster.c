@@ -100,7 +100,7 @@ void roster_table_adopted(struct roster *r) {
         rejoin_table(r);
         upkeep_table(r->upkeep);
         rescue_lead_table(r);
-        announce_fire(&r->announce); /* the new table may have marked this node out */
+        announce_fire(&r->announce);
     }
     r->params.changed(r->params.ctx);
 }

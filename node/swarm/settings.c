@@ -59,7 +59,7 @@ struct member settings_wanted(const struct roster *r) {
     want.role = row->role;
     want.seed = row->seed;
     want.strict_bound = row->strict_bound;
-    want.state = row->state == MEMBER_DRAINING ? MEMBER_DRAINING : MEMBER_UP;
+    want.state = row->state == MEMBER_JOINING ? MEMBER_UP : row->state;
     return want;
 }
 

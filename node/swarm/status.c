@@ -5,6 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/chunks/slow_disk.h"
+#include "node/peers/echo.h"
 #include "node/swarm/internal.h"
 #include "node/swarm/rivals_internal.h"
 
@@ -118,7 +119,10 @@ static const struct peer_ping *last_ping(const struct roster *r, uint32_t node, 
     return peers_last_ping(r->params.peers, node);
 }
 
-static bool is_readable(const struct peer_ping *ping) {
+static bool is_readable(const struct roster *r, uint32_t node, const struct peer_ping *ping) {
+    if (peers_link_broken_ms(r->params.peers, node) > 0) {
+        return false;
+    }
     return ping && (ping->disk == DISK_WORKS || ping->disk == DISK_FULL);
 }
 
@@ -145,7 +149,7 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
             under += ping->epoch < r->placed_epoch ? ping->led : ping->under;
         }
         if (node <= MEMBERS_MAX) {
-            nodes[node].readable = is_readable(ping);
+            nodes[node].readable = is_readable(r, node, ping);
         }
         if (excess > 0 && members_at(r->members, i)->state == MEMBER_GONE) {
             excess--;
@@ -182,7 +186,7 @@ int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_
     for (size_t i = 0; i < members_count(r->members); i++) {
         const uint32_t node = members_at(r->members, i)->node;
         if (node <= MEMBERS_MAX) {
-            nodes[node].readable = is_readable(last_ping(r, node, &own));
+            nodes[node].readable = is_readable(r, node, last_ping(r, node, &own));
         }
     }
 

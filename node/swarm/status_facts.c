@@ -19,6 +19,7 @@
 #include "node/swarm/loss_watch.h"
 #include "node/swarm/nat_internal.h"
 #include "node/swarm/rivals_internal.h"
+#include "node/swarm/stalls_internal.h"
 
 #define FACTS_TIMEOUT_MS 1000
 
@@ -192,6 +193,7 @@ static void add_coded(const struct roster *r, struct facts *out) {
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
 static fact_source *const own_sources[] = {add_usable,
+                                           stalls_add_own_facts,
                                            health_add_facts,
                                            lost_quorum_add_own_facts,
                                            loss_watch_add_facts,
@@ -267,6 +269,7 @@ static void poll_free(struct waiter *waiter) {
 
 static void poll_complete(struct timer *timer) {
     struct facts_poll *p = CONTAINER(timer, struct facts_poll, timer);
+    stalls_take_facts(p->roster, &p->facts);
     host_facts_add_shared_kernel(p->roster, &p->facts);
     if (!p->is_quiet) {
         forecast_add_files_fit(p->roster, &p->facts);

@@ -56,7 +56,7 @@ static const char *transition_text(enum member_state from, enum member_state to)
     case MEMBER_DRAINING:
         return "is draining: its data moves to other nodes";
     case MEMBER_OUT:
-        return "is out: it was unreachable for too long, and other nodes take over its data";
+        return "is out: it was unreachable or did no work for too long, and other nodes take over its data";
     case MEMBER_GONE:
         if (from == MEMBER_DRAINING) {
             return "is gone: other nodes have taken over its data";

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "crypto/minmax.h"
+#include "node/base/stall_cause.h"
 #include "node/swarm/nat_internal.h"
 
 #define TOLERANT_VOTERS 3 /* the smallest number whose quorum survives the loss of one */
@@ -213,7 +214,7 @@ static void count_present(const struct roster *r, const struct facts *facts, str
         const uint32_t node = members_at(r->members, i)->node;
         const bool is_passive = facts_find(facts, FACT_UNCONFIRMED, node) || facts_find(facts, FACT_LOST_WRITES, node);
         if (node <= MEMBERS_MAX) {
-            out->works[node] = has_disk(r, node, DISK_WORKS) && !is_passive;
+            out->works[node] = has_disk(r, node, DISK_WORKS) && !is_passive && !facts_find(facts, FACT_STALLED, node);
         }
     }
     require_groups(r, out);
@@ -397,6 +398,7 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
         return;
     }
     const uint32_t unreachable = roster_faults(r, (struct member_domain){0}).unreachable;
+    const struct fact *stalled = facts_find(facts, FACT_STALLED, 0);
     if (facts_find(facts, FACT_LOST_WRITES, 0)) { /* Nodes that refuse each other only seem to be unreachable. */
         phrase_add(remedy,
                    "a node that has lost writes does not count: resolve that first, and replace no node meanwhile");
@@ -405,6 +407,9 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
                      (struct remedy){.kind = REMEDY_RESCUE, .in_place = facts_find(facts, FACT_RESCUE, 0) != NULL});
     } else if (has_spare_replicas) {
         phrase_add(remedy, "some nodes depend on one relay: open the port of a second node to all others");
+    } else if (stalled && (unreachable == 0 || facts_find(facts, FACT_STALLED, unreachable))) {
+        phrase_add(remedy, "%s: ", stalled->text);
+        remedy_print(remedy, remedy_of_stall(stalled->value, stalled->node));
     } else if (t.spare < 0 && unreachable != 0) {
         remedy_print(remedy, (struct remedy){.kind = REMEDY_START_FIRST, .nodes = {1, {unreachable}}});
     } else {

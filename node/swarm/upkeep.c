@@ -3,7 +3,8 @@
  *
  *   draining, and no configuration includes it any more   -> gone
  *   unreachable for the grace period                      -> out, with a pause between failure domains
- *   out, and reachable again                              -> up
+ *   stalled for the grace period, and replaceable         -> out, likewise
+ *   out, and working steadily again                       -> up
  *   in maintenance, and the period has expired            -> maintenance ends, and the grace period starts
  *   admitted, but not up within an hour                   -> gone
  *
@@ -23,18 +24,22 @@
 #include "node/groups/leader_task.h"
 #include "node/swarm/health_internal.h"
 #include "node/swarm/rivals_internal.h"
+#include "node/swarm/stalls_internal.h"
 
 #define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
 #define UPKEEP_LATE_TICKS 5  /* ticks within which a member that is due has been marked out */
 #define UPKEEP_LED_TICKS 3   /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
+#define UPKEEP_LINK_MS 20000 /* time for both ends of a broken link to examine their other links */
 
 struct member_contact {
     uint32_t node;
     uint32_t led[UPKEEP_LED_TICKS]; /* arcs that it led at the most recent ticks */
     uint64_t ms;                    /* when it was last reachable, or when tracking began */
-    uint64_t excused_ms;            /* when it was last in maintenance; 0: not since tracking began */
-    uint64_t away_until_ms;         /* the end of its maintenance as in its row, by the root group's time */
-    uint64_t away_end_ms;           /* the latest end by the local clock, for nodes without a root replica */
+    uint64_t running_ms;            /* when it last showed that it runs, even if unreachable */
+    uint64_t excused_ms;            /* when it was last in maintenance or out; 0: not since tracking began */
+    bool is_out;
+    uint64_t away_until_ms; /* the end of its maintenance as in its row, by the root group's time */
+    uint64_t away_end_ms;   /* the latest end by the local clock, for nodes without a root replica */
 };
 
 struct upkeep {
@@ -48,6 +53,7 @@ struct upkeep {
     uint64_t out_ms;     /* when a member was last marked out, or when tracking began */
     uint32_t out_count;  /* members that are out */
     bool all_led;        /* the last tick found a leader for every arc */
+    struct stalls stalls;
     struct leader_task *task;
 };
 
@@ -99,10 +105,14 @@ static void note_alive(struct upkeep *u) {
     uint64_t now = clock_now_ms(r->params.clock), led = 0;
     bool was_paused = now > u->tick_ms + r->params.tuning.look_every_ms + PEERS_DEAD_MS;
     u->tick_ms = now;
+    stalls_look(r, was_paused);
     for (size_t i = 0; i < u->count; i++) {
         led += note_led(r, &u->contacts[i]);
         if (was_paused || peers_alive(r->params.peers, u->contacts[i].node)) {
             u->contacts[i].ms = now;
+        }
+        if (stalls_is_running(r, u->contacts[i].node)) {
+            u->contacts[i].running_ms = now;
         }
         if (u->contacts[i].away_until_ms > 0) {
             u->contacts[i].excused_ms = now;
@@ -142,6 +152,10 @@ void upkeep_table(struct upkeep *u) {
             u->contacts[i].away_until_ms = row->away_until_ms;
             u->contacts[i].away_end_ms = now + row->away_for_ms;
         }
+        if (u->contacts[i].is_out) {
+            u->contacts[i].excused_ms = now; /* Up to release 0.7.0, a member comes up by itself, even if stalled. */
+        }
+        u->contacts[i].is_out = row->state == MEMBER_OUT;
         if (row->state == MEMBER_OUT) {
             out++;
         }
@@ -165,7 +179,7 @@ static struct member_contact *contact_of(struct upkeep *u, uint32_t node) {
 
 /* Returns the start of the member's grace period. */
 static uint64_t grace_start_ms(const struct member_contact *contact) {
-    return MAX(contact->ms, contact->excused_ms);
+    return MAX(MAX(contact->ms, contact->running_ms), contact->excused_ms);
 }
 
 struct command upkeep_step(const struct member *row, enum member_state to) {
@@ -195,7 +209,7 @@ static bool check_draining(struct upkeep *u, size_t index, struct member_action 
 static bool check_out(struct upkeep *u, size_t index, struct member_action *out) {
     const struct member *row = members_at(u->roster->members, index);
     *out = (struct member_action){.state = ACTION_DECIDED, .command = upkeep_step(row, MEMBER_UP)};
-    return peers_alive(u->roster->params.peers, row->node);
+    return stalls_has_recovered(u->roster, row->node);
 }
 
 /* A member that any other node reaches counts as reachable, because it may still serve that node. */
@@ -304,12 +318,42 @@ static bool check_maintenance(const struct upkeep *u, const struct member *row, 
     return groups_stamp_ms(u->roster->params.groups, GROUPS_ROOT) >= row->away_until_ms;
 }
 
+struct stalls *upkeep_stalls(struct upkeep *u) {
+    return &u->stalls;
+}
+
+uint64_t upkeep_stalled_out_ms(const struct upkeep *u, size_t index) {
+    const struct roster *r = u->roster;
+    const struct member *row = members_at(r->members, index);
+    const struct stall stall = stalls_of(r, row->node);
+    const uint64_t now = clock_now_ms(r->params.clock), grace = grace_ms(r, row);
+    if (index >= u->count || stall.cause == STALL_NONE || row->state != MEMBER_UP || grace == 0) {
+        return CLIENT_NEVER;
+    }
+    if (!may_mark_out(r, row) || !stalls_may_replace(r, row)) {
+        return CLIENT_NEVER;
+    }
+    const uint64_t least_ms = stall.cause == STALL_LINK ? UPKEEP_LINK_MS : 0;
+    const uint64_t began_ms = MAX(now - MIN(stall.lasted_ms, now), u->contacts[index].excused_ms);
+    const uint64_t out_ms = MAX(began_ms + MAX(grace, least_ms) + upkeep_away_ms(u, index), next_out_ms(u, row));
+    return out_ms > now ? out_ms - now : 0;
+}
+
 static bool check_up(struct upkeep *u, size_t index, struct member_action *out) {
     const struct roster *r = u->roster;
     const struct member *absent = members_at(r->members, index);
     uint64_t now = clock_now_ms(r->params.clock), grace = grace_ms(r, absent);
     if (absent->away_until_ms > 0) {
         return check_maintenance(u, absent, out);
+    }
+    if (upkeep_stalled_out_ms(u, index) == 0) {
+        /* Only a census shows whether the member also loses its connections to other nodes. */
+        const bool needs_census = stalls_of(r, absent->node).cause == STALL_FLAPS;
+        *out = (struct member_action){.state = needs_census ? ACTION_POLLING : ACTION_DECIDED,
+                                      .about = absent->node,
+                                      .judge = judge_unreachable,
+                                      .command = upkeep_step(absent, MEMBER_OUT)};
+        return true;
     }
     if (grace == 0 || now < grace_start_ms(&u->contacts[index]) + grace) {
         return false;
@@ -351,6 +395,11 @@ void upkeep_downtime(const struct upkeep *u, size_t index, uint64_t *ret_unreach
     uint64_t next_ms = next_out_ms(u, row);
     out_ms = MAX(out_ms, next_ms);
     *ret_unreachable_ms = now - u->contacts[index].ms;
+
+    if (stalls_is_running(r, row->node)) {
+        *ret_out_ms = upkeep_stalled_out_ms(u, index);
+        return;
+    }
 
     /* The root group may lack a quorum, or its leader may still reach the member. No time is known then. */
     const bool is_overdue = now > out_ms + UPKEEP_LATE_TICKS * r->params.tuning.look_every_ms;
@@ -498,6 +547,7 @@ void upkeep_free(struct upkeep *u) {
     if (u) {
         timer_stop(u->roster->params.timers, &u->timer);
         leader_task_free(u->task);
+        free(u->stalls.records);
         free(u->contacts);
         free(u);
     }

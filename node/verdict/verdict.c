@@ -113,14 +113,14 @@ static bool is_alone(const struct swarm_seen *s) {
  * and chooses the remedy. */
 typedef bool explain_cause(const struct swarm_seen *s, const char *lead, struct verdict_reason *out);
 
-/* A node that refuses a session, or is refused one, counts as unreachable although it runs. */
+/* A node that refuses a session, is refused one or is stalled may count as unreachable although it runs. */
 static struct node_list nodes_down(const struct swarm_seen *s, member_is *is) {
     struct node_list list = {0};
     for (size_t i = 0; i < s->count; i++) {
         uint32_t node = s->members[i].node;
         const bool is_refused =
             facts_find(s->facts, FACT_LOST_WRITES, node) || facts_find(s->facts, FACT_REFUSES, node);
-        if (is(&s->members[i]) && !is_refused) {
+        if (is(&s->members[i]) && !is_refused && !facts_find(s->facts, FACT_STALLED, node)) {
             node_list_append(&list, node);
         }
     }
@@ -223,8 +223,17 @@ static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, st
     return true;
 }
 
+/* A node that is down goes first. The stalled one has a reason of its own. */
+static bool explain_stalled(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    const bool is_own = facts_find(s->facts, FACT_STALLED, s->status->u.status_reply.self) != NULL;
+    if (!is_own && nodes_down(s, is_unexpectedly_down).count > 0) {
+        return false;
+    }
+    return verdict_explain_stalled(s, lead, out);
+}
+
 static bool explain_outage(const struct swarm_seen *s, struct verdict_reason *out) {
-    static explain_cause *const causes[] = {explain_lost_writes, explain_no_relay, explain_unconfirmed,
+    static explain_cause *const causes[] = {explain_lost_writes, explain_no_relay, explain_unconfirmed, explain_stalled,
                                             explain_no_contact};
     for (size_t i = 0; i < COUNT_OF(causes); i++) {
         if (causes[i](s, ", because ", out)) {
@@ -504,6 +513,9 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
     if (verdict_explain_overdue(s, out)) {
         return true;
     }
+    if (explain_stalled(s, ", because ", out)) {
+        return true;
+    }
 
     const bool has_lost_chunks = facts_find(s->facts, FACT_LOST_CHUNKS, 0) != NULL;
     const bool lacks_chunks = has_lost_chunks || count_below(s, 1) > 0 || count_members(s, has_corruption) > 0;
@@ -651,11 +663,13 @@ static bool reason_away(const struct swarm_seen *s, struct verdict_reason *out) 
 
 static bool reason_out(const struct swarm_seen *s, struct verdict_reason *out) {
     out->advice.nodes = nodes_down(s, is_out_and_silent);
-    phrase_nodes(out->problem, out->advice.nodes);
-    phrase_plural(out->problem, out->advice.nodes.count,
-                  " is out: it was unreachable for too long, and its replicas no longer count",
-                  " are out: they were unreachable for too long, and their replicas no longer count");
-    return out->advice.nodes.count > 0;
+    if (out->advice.nodes.count > 0) {
+        phrase_nodes(out->problem, out->advice.nodes);
+        phrase_plural(out->problem, out->advice.nodes.count,
+                      " is out: it was unreachable for too long, and its replicas no longer count",
+                      " are out: they were unreachable for too long, and their replicas no longer count");
+    }
+    return verdict_explain_stalled_out(s, out) || out->advice.nodes.count > 0;
 }
 
 static bool reason_witness(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -834,6 +848,7 @@ static const struct verdict_row {
      .one = " has a disk that does not respond",
      .many = " have disks that do not respond",
      .remedy = REMEDY_CHECK_DISK},
+    {.name = "stalled", .state = VERDICT_DEGRADED, .describe = verdict_reason_stalled},
     {.name = "full", .state = VERDICT_DEGRADED, .describe = verdict_reason_full},
     {.name = "damage",
      .state = VERDICT_DEGRADED,
@@ -907,6 +922,7 @@ static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s,
         phrase_plural(out->problem, count, row->one, row->many);
         out->advice.nodes = list_members(s, row->is);
     }
+    verdict_correct_waiting(s, out);
     /* A node that has lost writes cannot report to the census of a rescue in place. */
     out->advice.in_place = facts_find(s->facts, FACT_RESCUE, 0) && !facts_find(s->facts, FACT_LOST_WRITES, 0);
     remedy_print(out->remedy, out->advice);

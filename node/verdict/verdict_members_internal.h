@@ -45,6 +45,9 @@ static inline bool is_unexpectedly_down(const struct client_member *member) {
 static inline bool is_out(const struct client_member *member) {
     return member->state == MEMBER_OUT;
 }
+static inline bool is_replaced(const struct client_member *member) {
+    return is_out(member) && member->replicas == 0;
+}
 static inline bool is_out_and_silent(const struct client_member *member) {
     return is_out(member) && !member->alive;
 }
@@ -65,13 +68,13 @@ static inline bool disk_is_lost(const struct client_member *member) {
     return member->alive && member->disk == DISK_LOST;
 }
 static inline bool disk_hangs(const struct client_member *member) {
-    return member->alive && member->disk == DISK_HUNG;
+    return member->alive && member->disk == DISK_HUNG && !is_replaced(member);
 }
 static inline bool disk_is_full(const struct client_member *member) {
     return member->alive && member->disk == DISK_FULL;
 }
 static inline bool disk_is_unfit(const struct client_member *member) {
-    return member->alive && member->disk != DISK_WORKS;
+    return member->alive && member->disk != DISK_WORKS && !is_out(member);
 }
 static inline bool clock_is_off(const struct client_member *member) {
     return member->clock_off;
@@ -136,5 +139,12 @@ bool verdict_reason_metadata(const struct swarm_seen *s, struct verdict_reason *
 bool verdict_reason_full(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_layout(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_explain_small(const struct swarm_seen *s, struct verdict_reason *out);
+
+/* verdict_stalled.c. The first three return whether they apply, and then choose the remedy. */
+bool verdict_reason_stalled(const struct swarm_seen *s, struct verdict_reason *out);
+bool verdict_explain_stalled(const struct swarm_seen *s, const char *lead, struct verdict_reason *out);
+bool verdict_explain_stalled_out(const struct swarm_seen *s, struct verdict_reason *out);
+/* Replaces the advice to wait, if a stalled member may have stopped the awaited work. */
+void verdict_correct_waiting(const struct swarm_seen *s, struct verdict_reason *out);
 
 #endif

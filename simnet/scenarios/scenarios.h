@@ -301,6 +301,11 @@
     X(sweep_unrecovered, "sweep-unrecovered", "I6, a sweep must not delete chunks whose references await log replay")  \
     X(slow_newcomer, "slow-newcomer", "I6, a new node's disk is slow to store the chunks of its groups")               \
     X(old_half_goes, "old-half-goes", "I6, a node with new chunks drains while the remaining disks are slow")          \
+    X(lasting_disks, "lasting-disks", "I26, redundancy returns under each lasting fault of a disk")                    \
+    X(lasting_links, "lasting-links", "I26, redundancy returns under each lasting fault of a link")                    \
+    X(stalled_stays_out, "stalled-stays-out", "a node that runs but does no work goes out once")                       \
+    X(stalled_irreplaceable, "stalled-irreplaceable", "I25, it stays if no other machine can replace it")              \
+    X(stalled_majority, "stalled-majority", "I14, a fault of most members moves nothing")                              \
     X(maintenance, "maintenance", "a node is not marked out during its maintenance, but is afterwards")                \
     X(settings_kept, "settings-kept", "a node's settings are changed while it is down")                                \
     X(part_time_away, "part-time-away", "copies and coded files work, and nothing moves, while two laptops sleep")     \

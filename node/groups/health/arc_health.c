@@ -134,14 +134,13 @@ bool reconcile_taking_over(const struct replica *r) {
 /* ---- all locally led arcs ---------------------------------------------------------------------------------------- */
 
 /* Returns whether none of the conditions holds that make an arc unhealthy without a Raft step: missing chunks, or a
- * disk problem on any node. */
+ * fault of a disk or a link on any node. */
 static bool is_calm(const struct groups *g) {
-    if (missing_chunks_any(g) || groups_disk_state(g) != DISK_WORKS) {
+    if (missing_chunks_any(g)) {
         return false;
     }
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
-        const struct peer_ping *ping = peers_last_ping(g->params.peers, members_at(g->members, i)->node);
-        if (ping && ping->disk != DISK_WORKS) {
+        if (groups_is_unfit(g, members_at(g->members, i)->node)) {
             return false;
         }
     }

@@ -1,6 +1,6 @@
 /* Moves each group's leadership to the first eligible node of its placement. Every node transfers a few groups at a
  * time, so leaders become as evenly spread as the placement. A group that is being reconfigured is skipped, unless
- * its leader is not a steady node.
+ * its leader is out, or is not a steady node.
  *
  * Two kinds of node lead only if no other node can. A node in maintenance may stop at any moment. A node with a wrong
  * clock works correctly, but the clock suggests a neglected machine, and a leader's faults affect all clients.
@@ -12,12 +12,18 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 #include "node/peers/distance.h"
+#include "node/peers/echo.h"
 
 #define SCARCE_REPORTS 2 /* Number of peers that must report a full disk; one report is not trusted. */
 
+/* A node that is out may be unable to send the snapshot that its replacement needs. */
+static bool is_out(const struct groups *g, uint32_t node) {
+    return groups_member_state(g, node) == MEMBER_OUT;
+}
+
 /* Returns whether the node should avoid leading. */
 static bool avoids_leading(const struct groups *g, uint32_t node) {
-    return groups_in_maintenance(g, node) || peers_clock_off(g->params.peers, node);
+    return groups_in_maintenance(g, node) || peers_clock_off(g->params.peers, node) || is_out(g, node);
 }
 
 static bool is_full(const struct groups *g, uint32_t node) {
@@ -135,6 +141,9 @@ static bool should_transfer(const struct replica *r, const struct raft_status *s
     bool full = groups_disk_state(g) == DISK_FULL;
     for (unsigned i = 0; i < count && nodes[i] != g->self; i++) {
         const struct raft_replica *row = raft_config_find_node(config, nodes[i]);
+        if (peers_link_is_in_doubt(g->params.peers, nodes[i])) {
+            continue;
+        }
         if (is_eligible(g, row) && (full || !is_full(g, nodes[i]))) {
             /* Wait for this node rather than transfer twice. */
             *ret_successor = is_ready(g, status, row) ? row->id : 0;
@@ -232,7 +241,7 @@ static enum handover balance(struct replica *r, bool may_start) {
         return HANDOVER_RUNNING;
     }
     const bool is_steady = groups_member_role(r->groups, r->groups->self) == MEMBER_STEADY;
-    if (!may_start || (r->needs_reconcile && is_steady)) {
+    if (!may_start || (r->needs_reconcile && is_steady && !is_out(r->groups, r->groups->self))) {
         return HANDOVER_WAITING;
     }
     if (!should_transfer(r, &status, &ev.transfer)) {

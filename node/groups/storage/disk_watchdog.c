@@ -1,5 +1,6 @@
 /* Watches the local disk. A node whose disk has stalled must not appear reachable to its peers. */
 #include "node/groups/internal.h"
+#include "node/peers/echo.h"
 
 /* Counts an outstanding disk operation. Each completion restarts the timeout (health/liveness.c). */
 void watch_begin(struct groups *g, enum watch_kind kind) {
@@ -33,7 +34,7 @@ enum disk_state groups_disk_state(const struct groups *g) {
         state = DISK_FULL;
     }
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        if (disk_stalled_ms(disk, env) >= DISK_HUNG_MS) {
+        if (disk_partly_stalled_ms(disk, env) >= DISK_HUNG_MS) {
             state = DISK_HUNG;
         }
         if (disk_lost(disk, env)) {
@@ -46,6 +47,9 @@ enum disk_state groups_disk_state(const struct groups *g) {
 bool groups_is_unfit(const struct groups *g, uint32_t node) {
     if (node == g->self) {
         return groups_disk_state(g) != DISK_WORKS;
+    }
+    if (peers_link_broken_ms(g->params.peers, node) > 0) {
+        return true;
     }
     const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
     return ping && ping->disk != DISK_WORKS;

@@ -1,0 +1,115 @@
+/* Faults that persist: the swarm replaces a node that has stopped working, and no other (I14, I25, I26). */
+#include <stdio.h>
+
+#include "crypto/count_of.h"
+#include "simnet/runner/redundancy.h"
+#include "simnet/scenarios/remedies.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define LONG_MS (6 * REDUNDANCY_OUT_AFTER_MS)
+#define FILE_SIZE 40000
+#define PUTS 24 /* Their chunks reach every node. */
+
+static struct sim_fixture *form(struct script *s, uint32_t nodes, uint32_t machines) {
+    const struct fixture_options options = {.nodes = nodes,
+                                            .machines = machines,
+                                            .bits = nodes > 4 ? 4 : 2,
+                                            .detours = true,
+                                            .unique = true,
+                                            .out_after_ms = REDUNDANCY_OUT_AFTER_MS};
+    return sim_fixture_new(s, &options);
+}
+
+static struct lasting_fault fault_of(struct sim_fixture *d, enum lasting_kind kind, uint32_t host) {
+    struct swarm *w = &d->stage.swarm;
+    return (struct lasting_fault){
+        .swarm = w, .kind = kind, .host = host, .peer = host % w->count + 1, .random = w->seed + 1};
+}
+
+static void endure_kinds(struct script *s, enum lasting_kind first, enum lasting_kind last) {
+    for (enum lasting_kind kind = first; kind <= last && !s->failed; kind++) {
+        struct sim_fixture *d = form(s, 4, 0);
+        struct lasting_fault fault = fault_of(d, kind, fixture_leader(d, (uint32_t)(s->seed % 5)));
+        script_log(s, "%s", lasting_name(kind));
+        s->failed = s->failed || !redundancy_check(&d->stage, &fault, d->response);
+        fixture_end(d);
+    }
+}
+
+void scenario_lasting_disks(struct script *s) {
+    endure_kinds(s, LASTING_HUNG_DISK, LASTING_SLOW_DISK);
+}
+
+void scenario_lasting_links(struct script *s) {
+    endure_kinds(s, LASTING_MTU, LASTING_POWER_OFF);
+}
+
+/* Runs under the faults, with puts at the start. Returns the number of changes of the member table. */
+static uint64_t count_changes(struct sim_fixture *d, struct lasting_fault *faults, size_t count) {
+    if (d->script->failed) {
+        return 0;
+    }
+    const struct node *node = swarm_node(&d->stage.swarm, 1)->node;
+    const uint64_t epoch = members_epoch(node_members(node));
+    for (size_t i = 0; i < PUTS; i++) {
+        char name[USER_NAME_SIZE];
+        snprintf(name, sizeof(name), "photos/due %zu", i);
+        (void)fixture_send(d, faults[i % count].peer, USER_PUT, name, FILE_SIZE, CLIENT_ANY);
+    }
+    for (uint64_t ms = 0; ms < LONG_MS; ms += LASTING_STEP_US / SIM_MS) {
+        for (size_t i = 0; i < count; i++) {
+            lasting_step(&faults[i]);
+        }
+        fixture_run_for(d, LASTING_STEP_US / SIM_MS);
+    }
+    return members_epoch(node_members(node)) - epoch;
+}
+
+static const enum lasting_kind stopping[] = {LASTING_HUNG_DISK, LASTING_FROZEN_CHUNKS, LASTING_MTU};
+
+void scenario_stalled_stays_out(struct script *s) {
+    for (size_t i = 0; i < COUNT_OF(stopping) && !s->failed; i++) {
+        struct sim_fixture *d = form(s, 4, 0);
+        struct lasting_fault fault = fault_of(d, stopping[i], 3);
+        fixture_run_for(d, REDUNDANCY_OUT_AFTER_MS);
+        const uint64_t changes = count_changes(d, &fault, 1);
+        script_expect(s, changes == 1, "%s changed the member table %u times", lasting_name(fault.kind),
+                      (unsigned)changes);
+        lasting_end(&fault);
+        fixture_end(d);
+    }
+}
+
+/* The fourth node shares the machine of the first, so it is no replacement for the third. */
+void scenario_stalled_irreplaceable(struct script *s) {
+    for (size_t i = 0; i < 2 * COUNT_OF(stopping) && !s->failed; i++) {
+        struct sim_fixture *d = form(s, 3 + i % 2, 3);
+        struct lasting_fault fault = fault_of(d, stopping[i / 2], 3);
+        fixture_run_for(d, REDUNDANCY_OUT_AFTER_MS);
+        script_expect(s, count_changes(d, &fault, 1) == 0, "a node with %s went out", lasting_name(fault.kind));
+        script_expect(s, fixture_fact(d, FACT_TOLERANCE, 0).value == 0, "the status can spare a node");
+        const enum remedy_kind remedy = fault.kind == LASTING_MTU ? REMEDY_CHECK_LINK : REMEDY_CHECK_DISK;
+        script_expect(s, fixture_remedy(d, "copies") == remedy, "the advice does not suit %s",
+                      lasting_name(fault.kind));
+        lasting_end(&fault);
+        fixture_end(d);
+    }
+}
+
+/* The three other nodes could hold all replicas. */
+void scenario_stalled_majority(struct script *s) {
+    for (size_t i = 1; i < COUNT_OF(stopping) && !s->failed; i++) {
+        struct sim_fixture *d = form(s, 7, 0);
+        struct lasting_fault faults[4];
+        for (uint32_t k = 0; k < COUNT_OF(faults); k++) {
+            faults[k] = fault_of(d, stopping[i], 4 + k);
+        }
+        fixture_run_for(d, REDUNDANCY_OUT_AFTER_MS);
+        script_expect(s, count_changes(d, faults, COUNT_OF(faults)) == 0, "%s on most nodes moved data",
+                      lasting_name(stopping[i]));
+        for (size_t k = 0; k < COUNT_OF(faults); k++) {
+            lasting_end(&faults[k]);
+        }
+        fixture_end(d);
+    }
+}
