@@ -55,6 +55,10 @@ static void end_fire(struct event *e) {
     CHECK(end_alive(c) && c->net);
     bool closing = c->state == END_CLOSING;
     end_quiet(c);
+    if (c->out.stalled && !stream_blocked(st, c)) {
+        /* Only large packets are lost, so a keepalive probe of the other end gets a reset. */
+        end_fail(end_peer(c), ERR_CLOSED, st->sim->now_us + (closing ? st->timeout_us : SIM_SECOND));
+    }
     if (closing) {
         c->lingers_until_us = st->sim->now_us + SIM_CLOSE_US;
         flow_cut(c, false);
