@@ -5,6 +5,7 @@
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
+#include "node/store/store_impl.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/checked_journal.h"
 #include "simnet/world/lmdb_file.h"
@@ -262,4 +263,45 @@ void scenario_heap_heads(struct script *s) {
     script_expect(s, count_heads(s, file->store, true, 1) == HEADED_ROWS - 1, "corrupt content hides a head");
     script_expect(s, count_heads(s, file->store, false, 2) == 0, "an ordinary read returns a head");
     lmdb_file_close(file);
+}
+
+/* Both the lookup and the scan must find a row that exists, or report corruption. */
+static bool hides_row(struct store *store, enum txn_table table, struct slice key) {
+    struct slice found;
+    struct txn *t;
+    if (store_begin(store, false, &t) == ERR_CORRUPT) {
+        return false;
+    }
+    const bool hides =
+        txn_get(t, table, key, NULL) == ERR_NOT_FOUND || txn_seek(t, table, key, &found, NULL) == ERR_NOT_FOUND;
+    store_abort(t);
+    return hides;
+}
+
+/* The checkers of a swarm read its stores, so this fault needs a store of its own. */
+void scenario_table_list(struct script *s) {
+    const struct slice key = {&(const uint8_t){1}, 1};
+    struct prng p;
+    prng_init(&p, s->seed, PRNG_SCENARIO, 0);
+    for (enum txn_table table = 0; table < TABLE_COUNT && !s->failed; table++) {
+        struct lmdb_file *file = lmdb_file_open(NULL, NULL);
+        struct txn *t;
+        CHECK(store_begin(file->store, true, &t) == 0);
+        CHECK(txn_put(t, table, key, key) == 0);
+        CHECK(store_commit(t) == 0);
+
+        const struct slice name = {(const uint8_t *)txn_table_name(table), strlen(txn_table_name(table))};
+        const uint64_t bit = prng_below(&p, 8 * name.size);
+        uint8_t flipped[TXN_KEY_MAX];
+        memcpy(flipped, name.bytes, name.size);
+        flipped[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        lmdb_file_replace(file, name, flipped);
+        script_expect(s, !hides_row(file->store, table, key), "an open store takes a missing table for an empty one");
+
+        store_close(file->store);
+        CHECK(store_open_lmdb(&file->options, NULL, &file->store) == 0);
+        script_expect(s, !hides_row(file->store, table, key), "a start loses the rows of a table with a wrong name");
+        s->hash = sim_fold(s->hash, &bit, sizeof(bit));
+        lmdb_file_close(file);
+    }
 }

@@ -82,6 +82,59 @@ void scenario_relay_star(struct script *s) {
     fixture_end(d);
 }
 
+static bool is_listed_in_vpn(struct sim_fixture *d, uint32_t host) {
+    if (d->script->failed) {
+        return false;
+    }
+    const struct member *row = members_find(node_members(node_of(d, 1)->node), node_of(d, host)->number);
+    return strncmp(row->addr, "vpn", strlen("vpn")) == 0;
+}
+
+static void end_without_founder(struct sim_fixture *d) {
+    expect_path(d, 2, 3, PATH_DIRECT, SOON_MS);
+    fixture_wait_healthy(d);
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_start(d, 2);
+    script_require(d->script, fixture_ready(d, 2, SOON_MS), "node 2 restarts");
+    expect_transfer(d, 2, 3, "without the founder");
+    fixture_end(d);
+}
+
+void scenario_vpn_join(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 3, .founders = 1, .bits = 2, .behind_nat = HOST(2) | HOST(3)});
+    sim_host_set_router(fixture_host(d, 1), 1);
+    for (uint32_t host = 1; host <= 3; host++) {
+        sim_host_set_vpn(fixture_host(d, host), true);
+    }
+    fixture_run_for(d, 2000);
+    for (uint32_t host = 2; host <= 3; host++) {
+        fixture_join(d, host, 1);
+        script_expect(s, fixture_ready(d, host, SOON_MS), "node %" PRIu32 " cannot join", host);
+        script_expect(s, is_listed_in_vpn(d, host), "node %" PRIu32 " has not joined at its VPN address", host);
+    }
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, is_listed_in_vpn(d, 1), "the founder keeps an address that no member reaches");
+    end_without_founder(d);
+}
+
+/* No session uses the VPN. Node 4 cannot be dialled there either. */
+void scenario_vpn_later(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 4, .bits = 2, .behind_nat = HOST(2) | HOST(3) | HOST(4)});
+    expect_path(d, 2, 3, PATH_RELAYED, SOON_MS);
+    sim_host_hide(fixture_host(d, 4));
+    for (uint32_t host = 1; host <= 4; host++) {
+        sim_host_set_vpn(fixture_host(d, host), true);
+    }
+    fixture_run_for(d, PROBED_MS);
+    script_expect(s, is_listed_in_vpn(d, 2) && is_listed_in_vpn(d, 3), "a node on the VPN stays behind NAT");
+    script_expect(s, !is_listed_in_vpn(d, 1), "the founder gives up an address that works");
+    script_expect(s, is_listed_behind_nat(d, 4), "node 4 publishes an address that no member has reached");
+    end_without_founder(d);
+}
+
 static bool second_refuses_third(const void *ctx) {
     const struct swarm *w = ctx;
     return peers_lost_writes(node_peers(w->nodes[1].node), w->nodes[2].number);

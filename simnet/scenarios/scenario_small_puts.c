@@ -1,16 +1,22 @@
 /* The round trips of small puts: their credit, and the checks that their leader makes. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/base/s3_record.h"
 #include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/checker.h"
 
 #define APART_US 100000
 #define CACHES_EXPIRE_MS 1500
 #define SMALL_SIZE 4096
 #define CHUNKED_SIZE 65536
+#define TREE_BITS 3
+#define TREES 12
+#define TREE_FILES 16
+#define RESCUE_MS 20000
 
 static const uint8_t zeros[CHUNK_PLAIN_MAX];
 
@@ -209,5 +215,48 @@ void scenario_guarded_deposed(struct script *s) {
         raw_close(clients[i]);
     }
     script_expect(s, logged_files(d, leader, name, commit) == 0, "a deposed leader has logged plain text");
+    fixture_abandon(d);
+}
+
+static unsigned count_refused(struct sim_fixture *d, unsigned tree) {
+    struct raw_client *c = connect_without_key(d, 1);
+    char name[USER_NAME_SIZE];
+    unsigned refused = 0;
+    for (unsigned i = 0; i < TREE_FILES; i++) {
+        const size_t size = i % 2 ? SMALL_SIZE : CHUNKED_SIZE;
+        (void)snprintf(name, sizeof(name), "tree%u/%u", tree, i);
+        const int rc = raw_status(put_plain(c, name, size, size));
+        script_expect(d->script, rc == 0 || rc == ERR_NO_BUCKET, "%s: a put ends with: %s", name, err_text(rc));
+        refused += rc != 0;
+    }
+    raw_close(c);
+    return refused;
+}
+
+/* Half of the arcs start empty. */
+void scenario_lost_tree(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = TREE_BITS, .replicas = 1});
+    char bucket[USER_NAME_SIZE];
+    unsigned lost = 0;
+    for (unsigned tree = 0; tree < TREES; tree++) {
+        (void)snprintf(bucket, sizeof(bucket), "tree%u", tree);
+        create_bucket(d, 1, bucket, (struct bucket_kind){.layout = LAYOUT_FS});
+    }
+    fixture_run_for(d, RESCUE_MS);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_crash(d, 1, SIM_CRASH_PROCESS);
+    swarm_wipe_host(&d->stage.swarm, 2);
+    checker_release(d->stage.swarm.raft_checker); /* The empty arcs begin new logs, in a new swarm. */
+    checker_init(d->stage.swarm.raft_checker, &d->stage.swarm, TREE_BITS);
+    fixture_start_alone(d, 1);
+    fixture_run_for(d, RESCUE_MS);
+
+    for (unsigned tree = 0; tree < TREES && !s->failed; tree++) {
+        const unsigned refused = count_refused(d, tree);
+        script_expect(s, refused == 0 || refused == TREE_FILES, "tree %u refuses only %u files", tree, refused);
+        lost += refused > 0;
+    }
+    script_require(s, lost > 0 && lost < TREES, "some trees are lost");
     fixture_abandon(d);
 }

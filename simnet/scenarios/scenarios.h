@@ -346,6 +346,8 @@
     X(old_copy_doubted, "old-copy-doubted", "I9, an old copy starts at once, and a paused peer sees it much later")    \
     X(old_table, "old-table", "I9, an old copy does not know the current leaders")                                     \
     X(old_snapshot, "old-snapshot", "I9, a node is rolled back to a snapshot that was taken while it ran")             \
+    X(vpn_join, "vpn-join", "I12, three nodes behind NAT form a swarm over a VPN")                                     \
+    X(vpn_later, "vpn-later", "I12, nodes that have joined behind NAT find their VPN")                                 \
     X(relay_star, "relay-star", "one reachable node and four behind NAT")                                              \
     X(relay_old_copy, "relay-old-copy", "I9, a node that has lost writes recovers through a relay")                    \
     X(relay_moved_copy, "relay-moved-copy", "I9, a node that has lost writes has also left the LAN of a peer")         \
@@ -462,12 +464,14 @@
     X(state_own, "state-own", "I8, a node's local rows rot")                                                           \
     X(terms_lost, "terms-lost", "I8, I11, rows of terms and votes that are missing on the only node")                  \
     X(journal_sectors, "journal-sectors", "I2, I8, a journal alone, on torn, lost, reordered and corrupt sectors")     \
+    X(table_list, "table-list", "I11, a bit flips in the list of tables of real LMDB")                                 \
     X(heap_turnover, "heap-turnover", "the heap alone on real LMDB, with compaction, holes and restarts")              \
     X(heap_heads, "heap-heads", "I8, I21, the heads of values through a migration, crashes and corruption")            \
     X(chunk_files, "chunk-files", "I2, the chunk files alone, with compaction, failed commits and a lost index")       \
     X(journal_rots, "journal-rots", "I8, I9, records that rot in the journal of one of three, and of the only node")   \
     X(rescued, "rescued", "two of three disks are lost, and the third continues alone")                                \
     X(rescued_return, "rescued-return", "a lost node returns after a rescue")                                          \
+    X(lost_tree, "lost-tree", "I11, a file system whose tree a rescue has lost refuses every put")                     \
     X(rescued_corrupt, "rescued-corrupt", "a rescue from a copy that has lost journal records")                        \
     X(rescued_cut, "rescued-cut", "power cuts during a rescue")                                                        \
     X(copy_vouched, "copy-vouched", "I9, a moved directory serves without a dead member only after a vouch")           \
