@@ -16,8 +16,7 @@ void roster_invite(struct roster *r, const struct invitation *invitation, roster
     *r = (struct roster){done, ctx};
 }
 
-int roster_status(struct roster *r, struct client_message *out, struct client_member rows[ROSTER_STATUS_ROWS_MAX],
-                  uint32_t *ret_count) {
+int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t *ret_count) {
     (void)r;
     (void)out;
     (void)rows;
