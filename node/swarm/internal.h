@@ -352,7 +352,7 @@ int forecast_hosts(const struct roster *r, const struct facts *hosts, struct for
 void forecast_add_files_fit(const struct roster *r, struct facts *facts); /* from its USABLE facts */
 void forecast_add_small_disks(const struct roster *r, struct facts *out);
 void forecast_add_zone_loss(const struct roster *r, struct facts *out);
-uint32_t forecast_crowded_arcs(const struct roster *r); /* Limits make these survive fewer lost hosts. */
+uint32_t forecast_crowded_arcs(const struct roster *r);                   /* Limits cost these a host or a zone. */
 void forecast_add_host_loss(const struct roster *r, struct facts *facts); /* from its USABLE facts */
 uint64_t forecast_replica_bytes(const struct roster *r);                  /* the mean size of a replica; 0: unknown */
 

@@ -77,10 +77,12 @@ static void add_roles(const struct roster *r, struct facts *out) {
 }
 
 static void add_hosts(const struct roster *r, struct facts *out) {
-    if (r->placement && placement_host_limit(r->placement) > 1) {
-        facts_add(out, &(struct fact){.kind = FACT_FEW_HOSTS,
-                                      .value = placement_host_limit(r->placement),
-                                      .other = forecast_crowded_arcs(r)});
+    if (r->placement) {
+        const struct fact few = {
+            .kind = FACT_FEW_HOSTS, .value = placement_host_limit(r->placement), .other = forecast_crowded_arcs(r)};
+        if (few.value > 1 || few.other > 0) {
+            facts_add(out, &few);
+        }
     }
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *member = members_at(r->members, i);

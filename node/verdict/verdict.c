@@ -496,7 +496,7 @@ static bool explain_crowded(const struct swarm_seen *s, struct verdict_reason *o
         return false;
     }
     add_arcs(s, (uint32_t)few->other, "has", "have", out);
-    phrase_add(out->problem, " too many replicas on one host, because there is no space for more on ");
+    phrase_add(out->problem, " too many replicas on one host or in one zone, because there is no space for more on ");
     phrase_nodes(out->problem, nodes_with(s, FACT_TOO_SMALL));
     out->advice.kind = REMEDY_ADD_CAPACITY;
     return true;
