@@ -15,6 +15,7 @@
 /* One report blames its subject, and two about different peers blame the reporter. */
 #define WEIGHT_AS_SUBJECT 3
 #define WEIGHT_AS_REPORTER 2
+#define WEIGHT_OF_LINK (WEIGHT_AS_SUBJECT + WEIGHT_AS_REPORTER)
 
 /* Returns NULL for a member that is not tracked yet. */
 static struct work_record *record_of(const struct roster *r, uint64_t node) {
@@ -44,6 +45,7 @@ static struct work_sample sample_of(const struct roster *r, uint32_t node) {
         sample.disk = ping->disk;
     } else {
         sample.is_present = peers_waits_for_disk(r->params.peers, node, &sample.disk);
+        sample.waits_for_space = sample.is_present && sample.disk == DISK_FULL;
     }
     return sample;
 }
@@ -75,12 +77,17 @@ static bool needs_poll(const struct roster *r, const struct member *row) {
     return peers_link_broken_ms(r->params.peers, row->node) > 0;
 }
 
+static bool keeps_voters_without(const struct roster *r, uint32_t node) {
+    return placement_voters_without(r->members, table_replicas(r).count, node) >=
+           placement_nodes(r->placement, 0).voter_count;
+}
+
 /* A leader that loses messages may never get enough responses to mark itself out. */
 static void poll_taken(void *ctx, struct facts *facts) {
     struct roster *r = ctx;
     (void)facts; /* Every poll passes through stalls_take_facts. */
     upkeep_stalls(r->upkeep)->is_polling = false;
-    if (stalls_of(r, r->swarm.self).cause == STALL_LINK) {
+    if (stalls_of(r, r->swarm.self).cause == STALL_LINK && keeps_voters_without(r, r->swarm.self)) {
         (void)groups_hand_over(r->params.groups);
     }
 }
@@ -186,13 +193,11 @@ static bool spreads_without(const struct roster *r, struct member_domain stalled
 
 bool stalls_may_replace(const struct roster *r, const struct member *row) {
     const enum stall_cause cause = stalls_of(r, row->node).cause;
-    const uint32_t *nodes = NULL;
     CHECK(cause != STALL_NONE);
     if (!most_work(r, cause == STALL_LINK)) {
         return false;
     }
-    if (placement_voters_without(r->members, table_replicas(r).count, row->node) <
-        placement_of(r->placement, 0, &nodes)) {
+    if (!keeps_voters_without(r, row->node)) {
         return false;
     }
     if (row->role == MEMBER_WITNESS) {
@@ -228,7 +233,8 @@ static uint32_t faulty_end(const struct roster *r, uint32_t a, uint32_t b) {
     const bool is_a_up = groups_member_state(r->params.groups, a) == MEMBER_UP;
     const bool is_b_up = groups_member_state(r->params.groups, b) == MEMBER_UP;
     const uint32_t a_weight = record_of(r, a)->link.weight, b_weight = record_of(r, b)->link.weight;
-    if (is_a_up != is_b_up) {
+    const bool has_further_link = MAX(a_weight, b_weight) - MIN(a_weight, b_weight) >= WEIGHT_OF_LINK;
+    if (is_a_up != is_b_up && !has_further_link) {
         return is_a_up ? b : a;
     }
     if (a_weight != b_weight) {
@@ -285,7 +291,8 @@ static void describe(const struct roster *r, struct fact *fact) {
                                          [STALL_DELETED] = "runs on files that were deleted or replaced",
                                          [STALL_LINK] = "loses large messages",
                                          [STALL_RESTARTS] = "keeps restarting",
-                                         [STALL_FLAPS] = "keeps losing its connections"};
+                                         [STALL_FLAPS] = "keeps losing its connections",
+                                         [STALL_NO_SPACE] = "waits for free space"};
     char text[PHRASE_SIZE] = "";
     phrase_add(text, "node %" PRIu32 " %s", fact->node, causes[fact->value]);
     if (fact->value == STALL_LINK) {

@@ -9,6 +9,7 @@
 
 struct work_sample {
     bool is_present;       /* it sends pings, or reports that it waits for its disk */
+    bool waits_for_space;  /* its log or state cannot be written, so it sends no pings */
     bool has_kept_session; /* its last absence was only a delay */
     uint64_t incarnation;  /* 0: unknown */
     enum disk_state disk;

@@ -26,10 +26,11 @@
 #include "node/swarm/rivals_internal.h"
 #include "node/swarm/stalls_internal.h"
 
-#define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
-#define UPKEEP_LATE_TICKS 5  /* ticks within which a member that is due has been marked out */
-#define UPKEEP_LED_TICKS 3   /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
-#define UPKEEP_LINK_MS 20000 /* time for both ends of a broken link to examine their other links */
+#define UPKEEP_PAUSE_PARTS 4   /* two members are marked out at least a quarter of the grace period apart */
+#define UPKEEP_LATE_TICKS 5    /* ticks within which a member that is due has been marked out */
+#define UPKEEP_LED_TICKS 3     /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
+#define UPKEEP_CENSUS_PARTS 20 /* censuses about one stalled member in a grace period (I14) */
+#define UPKEEP_LINK_MS 20000   /* time for both ends of a broken link to examine their other links */
 
 struct member_contact {
     uint32_t node;
@@ -37,6 +38,7 @@ struct member_contact {
     uint64_t ms;                    /* when it was last reachable, or when tracking began */
     uint64_t running_ms;            /* when it last showed that it runs, even if unreachable */
     uint64_t excused_ms;            /* when it was last in maintenance or out; 0: not since tracking began */
+    uint64_t next_census_ms;        /* for a member that keeps losing its connection to this node */
     bool is_out;
     uint64_t away_until_ms; /* the end of its maintenance as in its row, by the root group's time */
     uint64_t away_end_ms;   /* the latest end by the local clock, for nodes without a root replica */
@@ -346,9 +348,12 @@ static bool check_up(struct upkeep *u, size_t index, struct member_action *out) 
     if (absent->away_until_ms > 0) {
         return check_maintenance(u, absent, out);
     }
-    if (upkeep_stalled_out_ms(u, index) == 0) {
+    if (upkeep_stalled_out_ms(u, index) == 0 && now >= u->contacts[index].next_census_ms) {
         /* Only a census shows whether the member also loses its connections to other nodes. */
         const bool needs_census = stalls_of(r, absent->node).cause == STALL_FLAPS;
+        if (needs_census) {
+            u->contacts[index].next_census_ms = now + grace / UPKEEP_CENSUS_PARTS;
+        }
         *out = (struct member_action){.state = needs_census ? ACTION_POLLING : ACTION_DECIDED,
                                       .about = absent->node,
                                       .judge = judge_unreachable,

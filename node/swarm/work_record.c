@@ -8,7 +8,7 @@
 #define SPELLS_KEPT_MS 60000         /* After a longer absence, the member is simply down. */
 
 static bool has_disk_fault(const struct work_record *w) {
-    return w->last.is_present && (w->last.disk == DISK_HUNG || w->last.disk == DISK_LOST);
+    return w->last.is_present && (w->last.disk == DISK_HUNG || w->last.disk == DISK_LOST || w->last.waits_for_space);
 }
 
 static void note_spell(struct work_record *w, struct work_sample sample, uint64_t now_ms) {
@@ -42,6 +42,9 @@ void work_record_note(struct work_record *w, struct work_sample sample, uint64_t
 }
 
 struct stall work_record_stall(const struct work_record *w, uint64_t now_ms) {
+    if (w->last.waits_for_space) {
+        return (struct stall){STALL_NO_SPACE, now_ms - w->worked_ms};
+    }
     if (has_disk_fault(w)) {
         return (struct stall){w->last.disk == DISK_HUNG ? STALL_HUNG : STALL_DELETED, now_ms - w->worked_ms};
     }

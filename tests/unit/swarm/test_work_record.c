@@ -29,6 +29,13 @@ TEST(a_full_disk_is_no_stall) {
     assert_true(is_steady(&m));
 }
 
+TEST(a_log_that_waits_for_space_is_a_stall) {
+    struct sampled_member m = {0};
+    const struct stall stall = pass(&m, 1000, PRESENT(.disk = DISK_FULL, .waits_for_space = true));
+    assert_int_equal(stall.cause, STALL_NO_SPACE);
+    assert_int_equal(stall.lasted_ms, 1000000);
+}
+
 TEST(deleted_files_are_a_stall) {
     struct sampled_member m = {0};
     assert_int_equal(pass(&m, 1, PRESENT(.disk = DISK_LOST)).cause, STALL_DELETED);
