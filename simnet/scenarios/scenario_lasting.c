@@ -9,6 +9,10 @@
 #define LONG_MS (6 * REDUNDANCY_OUT_AFTER_MS)
 #define FILE_SIZE 40000
 #define PUTS 24 /* Their chunks reach every node. */
+#define OLD_FILES 4
+#define READ_EVERY_MS 500
+
+static const char *const old_names[OLD_FILES] = {"photos/a", "photos/b", "photos/c", "photos/d"};
 
 static struct sim_fixture *form(struct script *s, uint32_t nodes, uint32_t machines) {
     const struct fixture_options options = {.nodes = nodes,
@@ -50,6 +54,9 @@ static uint64_t count_changes(struct sim_fixture *d, struct lasting_fault *fault
         return 0;
     }
     const struct node *node = swarm_node(&d->stage.swarm, 1)->node;
+    for (unsigned i = 0; i < OLD_FILES; i++) {
+        script_expect(d->script, fixture_put(d, 1, old_names[i], FILE_SIZE) == 0, "a put fails before the fault");
+    }
     const uint64_t epoch = members_epoch(node_members(node));
     for (size_t i = 0; i < PUTS; i++) {
         char name[USER_NAME_SIZE];
@@ -59,6 +66,9 @@ static uint64_t count_changes(struct sim_fixture *d, struct lasting_fault *fault
     for (uint64_t ms = 0; ms < LONG_MS; ms += LASTING_STEP_US / SIM_MS) {
         for (size_t i = 0; i < count; i++) {
             lasting_step(&faults[i]);
+        }
+        if (faults->kind == LASTING_FROZEN_CHUNKS && ms % READ_EVERY_MS == 0) { /* These reads still complete. */
+            (void)fixture_send(d, faults->host, USER_GET, old_names[ms / READ_EVERY_MS % OLD_FILES], 0, CLIENT_ANY);
         }
         fixture_run_for(d, LASTING_STEP_US / SIM_MS);
     }
