@@ -15,6 +15,7 @@
 #include "node/store/store_impl.h"
 #include "node/store/tables/heads_internal.h"
 #include "node/store/tables/leaf_prefetch_internal.h"
+#include "node/store/tables/table_list_internal.h"
 
 #define POINTER_SIZE 17
 #define POINTER_ROW_MIN (POINTER_SIZE + TXN_SUM_SIZE)
@@ -775,8 +776,8 @@ static int recount(struct heap *h, MDB_txn *txn, struct map_read *read, const MD
 }
 
 static int open_tables(struct heap *h, MDB_txn *txn) {
-    TRY(mdb_dbi_open(txn, HEAP_SEGMENTS_NAME, 0, &h->segments));
-    return mdb_dbi_open(txn, HEAP_USAGE_NAME, 0, &h->usage);
+    TRY(table_list_open(txn, TREE_SEGMENTS, &h->segments));
+    return table_list_open(txn, TREE_USAGE, &h->usage);
 }
 
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again) {

@@ -327,8 +327,8 @@ struct survey {
     enum txn_table table;
     uint8_t key[TXN_KEY_MAX];
     size_t key_size;
-    bool open;       /* the last reported range ends at the next row */
-    uint32_t listed; /* one bit for each tree, and bit TREE_COUNT for unknown names */
+    bool open; /* the last reported range ends at the next row */
+    struct table_census listed;
 };
 
 static bool is_named(struct slice name, const char *as) {
@@ -377,19 +377,23 @@ static int survey_row(void *ctx, const struct pages_row *row) {
 
 static void survey_table(void *ctx, struct slice name, uint64_t rows) {
     struct survey *s = ctx;
-    (void)rows;
-    s->listed |= 1u << table_list_find(name);
+    table_census_add(&s->listed, name, rows);
 }
 
 /* A file that has only other tables is not a store. The opening refuses it unchanged. */
-static int survey_file(const char *data, struct pages_options check, struct store_report *report) {
+static int survey_file(const char *data, struct pages_options check, bool allows_misnamed,
+                       struct store_report *report) {
     struct survey s = {.file = data, .report = report};
     const struct pages_visit visit = {.ctx = &s, .row = survey_row, .table = survey_table};
     check.visit = &visit;
     TRY(pages_check(data, &check, report));
-    const uint32_t known = s.listed & TREES_ALL;
-    const bool is_foreign = s.listed != 0 && (known & ~(1u << TREE_FORMAT)) == 0;
+    const uint32_t known = s.listed.known;
+    const bool has_tables = known != 0 || s.listed.unknown_count > 0;
+    const bool is_foreign = has_tables && (known & ~(1u << TREE_FORMAT)) == 0;
     if (known == TREES_ALL || is_foreign) {
+        return 0;
+    }
+    if (allows_misnamed && table_census_misnamed(&s.listed) < TREE_COUNT) {
         return 0;
     }
     store_report_set(report, data, 0, "a table is missing");
@@ -404,7 +408,7 @@ static int check_pages(const struct lmdb_env_options *options, const char *data,
     const struct pages_options check = {.timeout_ns = options->timeout_ns * factor,
                                         .reads_max = options->reads_max * factor,
                                         .exact_runs = options->exact_runs};
-    return survey_file(data, check, report);
+    return survey_file(data, check, false, report);
 }
 
 int lmdb_env_check_slice(MDB_env *env, struct pages_position *at) {
@@ -472,11 +476,12 @@ static void report_emptied(struct store_report *report) {
     report->emptied = report->incomplete = true;
 }
 
-/* Whether the only faults are unreadable overflow headers, each of which costs just its own value. */
+/* Whether the only faults are the name of an unused table, and unreadable overflow headers, each of which costs just
+ * its own value. */
 static bool is_usable_in_place(const struct lmdb_env_options *options, const char *data) {
     struct store_report ignored = {.text = ""};
     const struct pages_options check = {.exact_runs = true, .allows_unreadable_heads = true};
-    return options->exact_runs && survey_file(data, check, &ignored) == 0;
+    return options->exact_runs && survey_file(data, check, true, &ignored) == 0;
 }
 
 static int offer_aside(const struct lmdb_env_options *options, const struct store_report *report) {

@@ -410,7 +410,7 @@ static int open_tables_in(struct lmdb_store *s, MDB_txn *txn, bool recount) {
     TRY(lmdb_env_error(table_list_validate(txn, s->page_size)));
     TRY(lmdb_env_error(mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &s->format_table)));
     for (size_t i = 0; i < TABLE_COUNT; i++) {
-        TRY(lmdb_env_error(mdb_dbi_open(txn, txn_table_name(i), 0, &s->tables[i])));
+        TRY(lmdb_env_error(table_list_open(txn, (unsigned)i, &s->tables[i])));
     }
     struct map_read read = {.env = s->env, .base = s->map};
     int rc = heap_open(&s->heap, txn, &read, s->tables, recount);

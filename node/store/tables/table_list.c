@@ -1,6 +1,7 @@
 /* Validates LMDB's list of tables, and detects later changes of it. */
 #include "node/store/tables/table_list_internal.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -9,6 +10,7 @@
 #include "node/store/tables/store_lmdb_internal.h"
 
 #define MAP_ALIGNMENT 4096
+#define TABLE_NAME_SIZE 32
 
 const char *table_list_name(unsigned tree) {
     switch (tree) {
@@ -33,13 +35,61 @@ unsigned table_list_find(struct slice name) {
     return TREE_COUNT;
 }
 
+void table_census_add(struct table_census *c, struct slice name, uint64_t rows) {
+    const unsigned tree = table_list_find(name);
+    if (tree < TREE_COUNT) {
+        c->known |= 1u << tree;
+    } else {
+        c->unknown_count++;
+        c->unknown_rows += rows;
+    }
+}
+
+unsigned table_census_misnamed(const struct table_census *c) {
+    const uint32_t missing = TREES_ALL & ~c->known;
+    const bool is_unused = c->unknown_rows == 0 && !(missing & (1u << TABLE_CHUNKS | 1u << TREE_FORMAT));
+    if (c->unknown_count != 1 || __builtin_popcount(missing) != 1 || !is_unused) {
+        return TREE_COUNT;
+    }
+    return (unsigned)__builtin_ctz(missing);
+}
+
 /* Returns NULL if the list has no such header. */
-static const uint8_t *find_head(MDB_txn *txn, unsigned tree) {
-    MDB_val name = lmdb_text(table_list_name(tree)), head;
+static const uint8_t *find_head(MDB_txn *txn, const char *text) {
+    MDB_val name = lmdb_text(text), head;
     if (mdb_get(txn, MAIN_TREE, &name, &head) != 0 || head.mv_size != sizeof(struct tree_head)) {
         return NULL;
     }
     return head.mv_data;
+}
+
+static const char *stored_name(MDB_txn *txn, unsigned tree, char unknown[TABLE_NAME_SIZE]) {
+    const char *right = table_list_name(tree);
+    struct table_census census = {0};
+    struct tree_head head;
+    MDB_cursor *cursor;
+    MDB_val key, value;
+    if (find_head(txn, right) || mdb_cursor_open(txn, MAIN_TREE, &cursor) != 0) {
+        return right;
+    }
+    while (mdb_cursor_get(cursor, &key, &value, MDB_NEXT) == 0) {
+        if (key.mv_size >= TABLE_NAME_SIZE || value.mv_size != sizeof(head)) {
+            break;
+        }
+        const struct slice name = {key.mv_data, key.mv_size};
+        memcpy(&head, value.mv_data, sizeof(head));
+        table_census_add(&census, name, head.entries);
+        if (table_list_find(name) == TREE_COUNT) {
+            (void)snprintf(unknown, TABLE_NAME_SIZE, "%.*s", (int)name.size, (const char *)name.bytes);
+        }
+    }
+    mdb_cursor_close(cursor);
+    return table_census_misnamed(&census) == tree ? unknown : right;
+}
+
+int table_list_open(MDB_txn *txn, unsigned tree, MDB_dbi *ret_dbi) {
+    char name[TABLE_NAME_SIZE] = "";
+    return mdb_dbi_open(txn, stored_name(txn, tree, name), 0, ret_dbi);
 }
 
 static bool matches_root(const struct tree_head *head, int fd, uint32_t page_size) {
@@ -58,7 +108,8 @@ int table_list_validate(MDB_txn *txn, uint32_t page_size) {
     mdb_filehandle_t fd;
     TRY(mdb_env_get_fd(mdb_txn_env(txn), &fd));
     for (unsigned tree = 0; tree < TREE_COUNT; tree++) {
-        const uint8_t *stored = find_head(txn, tree);
+        char name[TABLE_NAME_SIZE] = "";
+        const uint8_t *stored = find_head(txn, stored_name(txn, tree, name));
         struct tree_head head;
         if (!stored) {
             return MDB_CORRUPTED;
@@ -73,7 +124,7 @@ int table_list_validate(MDB_txn *txn, uint32_t page_size) {
 
 /* The entries lie in the last block of their page. A file from another machine may have larger pages than the map. */
 static const uint8_t *find_page(MDB_txn *txn, uint32_t page_size) {
-    const uint8_t *head = find_head(txn, 0);
+    const uint8_t *head = find_head(txn, table_list_name(TABLE_CHUNKS));
     if (!head) {
         return NULL;
     }

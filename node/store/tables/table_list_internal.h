@@ -19,6 +19,18 @@ enum { TREE_SEGMENTS = TABLE_COUNT, TREE_FORMAT, TREE_USAGE, TREE_COUNT };
 const char *table_list_name(unsigned tree);
 unsigned table_list_find(struct slice name); /* TREE_COUNT for an unknown name */
 
+/* The entries of a list. All zeros is an empty one. */
+struct table_census {
+    uint32_t known; /* one bit for each tree */
+    uint32_t unknown_count;
+    uint64_t unknown_rows;
+};
+void table_census_add(struct table_census *c, struct slice name, uint64_t rows);
+/* Returns the unused tree whose wrong name is the only fault of the list, or TREE_COUNT. Such a name hides no row. */
+unsigned table_census_misnamed(const struct table_census *c);
+/* Opens a tree, also under such a name. */
+int table_list_open(MDB_txn *txn, unsigned tree, MDB_dbi *ret_dbi);
+
 /* Returns MDB_CORRUPTED unless every tree is listed, with a header that matches its root page. */
 int table_list_validate(MDB_txn *txn, uint32_t page_size);
 

@@ -265,3 +265,38 @@ TEST(chunk_files_and_tools_refuse_a_wrong_root, setup, teardown) {
     write_at(w, root_at(w, "chunks"), &other, sizeof(other));
     assert_refused_without_repair(w);
 }
+
+/* The copy gets a map that is too small for the rows. */
+TEST(a_chunk_file_without_space_for_a_copy_needs_no_unused_name, setup, teardown) {
+    static const uint8_t value[1 << 20];
+    const struct slice key = {value, 1};
+    struct world *w = *state;
+    close_store(w);
+    assert_int_equal(unlink(w->file), 0);
+    w->options.bulk = true;
+    assert_int_equal(reopen(w), 0);
+    struct txn *t = begin(w->store, true);
+    assert_int_equal(txn_put(t, TABLE_CHUNKS, key, (struct slice){value, sizeof(value)}), 0);
+    assert_int_equal(store_commit(t), 0);
+    close_store(w);
+    w->options.map_size = sizeof(value) / 2;
+
+    for (unsigned tree = 0; tree < TREE_COUNT; tree++) {
+        uint8_t list[PAGE];
+        struct slice found;
+        bool suspect;
+        if (tree == TABLE_CHUNKS || tree == TREE_FORMAT) {
+            continue;
+        }
+        read_at(w, list_at(w), list, PAGE);
+        misname(w, table_list_name(tree));
+        assert_int_equal(store_lmdb_prepare(&w->options, &w->report, &suspect), 0);
+        assert_true(suspect && !w->report.copied);
+        assert_int_equal(store_lmdb_attach(&w->options, &w->store), 0);
+        t = begin(w->store, false);
+        assert_int_equal(txn_get(t, TABLE_CHUNKS, key, &found), 0);
+        store_abort(t);
+        close_store(w);
+        write_at(w, list_at(w), list, PAGE);
+    }
+}
