@@ -282,6 +282,19 @@ static int check_file(struct span_store *s, struct span_file *f, uint64_t deadli
     return check_and_repair(s, f, &options, report);
 }
 
+/* The deadline may have cut its check short, so its opening can still find corruption. */
+static int measure_or_repair(struct span_store *s, struct span_file *f, struct store_report *report) {
+    const int rc = span_file_remeasure(s, f);
+    if (rc != ERR_CORRUPT || s->options.read_only) {
+        return rc;
+    }
+    suspect_file(s, f->number);
+    TRY(check_file(s, f, 0, report));
+    atomic_store(&s->tables_failed, false);
+    atomic_store(&s->blamed, SPAN_INDEX);
+    return span_file_remeasure(s, f);
+}
+
 /* Returns `rc`. The store's error codes have lost the system's cause, so this opens the file again to find it. */
 static int name_failure(const struct span_store *s, uint32_t number, int rc, struct store_report *report) {
     char path[PATH_SIZE], text[STORE_REPORT_TEXT];
@@ -310,7 +323,7 @@ static int check_files(struct span_store *s, struct store_report *report) {
     for (struct span_file *f = span_last_file(s); f != s->home; f = f->hh.prev) {
         int rc = check_file(s, f, deadline_ms, report);
         if (rc == 0 && !f->indexed) {
-            rc = span_file_remeasure(s, f);
+            rc = measure_or_repair(s, f, report);
         }
         if (rc != 0 && rc != ERR_NOT_FOUND) {
             return name_failure(s, f->number, rc, report);

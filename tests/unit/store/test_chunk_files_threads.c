@@ -634,6 +634,21 @@ TEST(a_file_with_a_corrupt_name_is_reported_and_salvaged, setup, teardown) {
     assert_true(exists(f, "1/data.mdb"));
 }
 
+/* The salvage of the newest file uses up the time for checks. */
+TEST(unindexed_files_are_salvaged_after_the_deadline, setup, teardown) {
+    struct files *f = *state;
+    for (uint32_t file = 0; file < 4; file++) {
+        set_chunks(f, file * PER_FILE, PER_FILE, true);
+    }
+    close_store(f);
+    flip(f, "2/data.mdb", text("chunks"), 5);
+    flip(f, "3/data.mdb", text("chunks"), 5);
+    f->options.timeout_ms = 1;
+    reopen(f);
+    assert_int_equal(settle(f), 0);
+    expect_chunks(f);
+}
+
 #ifndef _WIN32
 TEST(idle_files_give_way_when_descriptors_run_out, setup, teardown) {
     struct files *f = *state;
