@@ -18,15 +18,23 @@ struct rescue_setting groups_rescue(const struct groups *g) {
     return g->rescue.setting;
 }
 
-uint32_t groups_loss_epoch(const struct groups *g) {
-    const size_t count = members_count(g->members);
-    for (size_t i = 0; i < count; i++) {
-        const struct member *row = members_at(g->members, i);
-        if (count == 1 || row->state == MEMBER_GONE || row->node != i + 1) {
-            return 1 + g->rescue.setting.begun + g->rescue.setting.ended;
+/* A node that continues alone records no era in the table. It dismisses all other members, so at least one of the first
+ * two. */
+static bool may_have_continued_alone(const struct members *members) {
+    for (uint32_t node = 1; node <= 2; node++) {
+        const struct member *row = members_find(members, node);
+        if (!row || row->state == MEMBER_GONE) {
+            return members_count(members) > 0;
         }
     }
-    return 0;
+    return false;
+}
+
+uint32_t groups_loss_epoch(const struct groups *g) {
+    if (g->rescue.setting.begun == 0 && !may_have_continued_alone(g->members)) {
+        return 0;
+    }
+    return 1 + g->rescue.setting.begun + g->rescue.setting.ended;
 }
 
 bool groups_rescue_runs(const struct groups *g) {

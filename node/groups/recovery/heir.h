@@ -8,8 +8,8 @@
 /* These two follow the local member table. */
 struct rescue_setting groups_rescue(const struct groups *g);
 bool groups_rescue_runs(const struct groups *g);
-/* Changes with every rescue. It is 0 if the table shows that the swarm has needed none: it has lost no member, and is
- * not a single node, which repairs corruption alone. */
+/* Changes with every rescue. It is 0 if the table shows that the swarm has needed none. A single node repairs
+ * corruption alone, which counts as one. */
 uint32_t groups_loss_epoch(const struct groups *g);
 /* Whether the group may lack references of live versions, so that this node must delete none of its chunks. */
 bool groups_lacks_references(const struct groups *g, uint32_t group);
