@@ -146,12 +146,17 @@ static void join_failed(struct roster *r, int status) {
     }
 }
 
-/* The ticket ends with further addresses of its creator. They do not help once a member has failed to dial back. */
-static bool is_redundant(const struct roster *r) {
+/* The ticket ends with further addresses of its creator. */
+static bool is_at_further_address(const struct roster *r) {
     const struct ticket *ticket = r->joining.ticket;
     const uint32_t at = r->joining.walk.address;
-    return r->joining.status == ERR_NOT_THERE && at < ticket->host_count &&
+    return at > 0 && at < ticket->host_count &&
            memcmp(ticket->hosts[at].id, ticket->hosts[0].id, sizeof(ticket->hosts[0].id)) == 0;
+}
+
+/* They do not help once a member has failed to dial back. */
+static bool is_redundant(const struct roster *r) {
+    return r->joining.status == ERR_NOT_THERE && is_at_further_address(r);
 }
 
 /* Moves on to the next host, and keeps the most informative error in case all of them fail. */
@@ -195,8 +200,9 @@ static void join_response(void *ctx, int status, const uint8_t *body, size_t siz
         join_next(r);
         return;
     }
-    if (rc == ERR_AUTH && !r->joining.walk.proved && own_address_is_known(r->params.address, address)) {
-        rc = ERR_UNREACHABLE; /* Private networks share addresses, so this node has dialled itself. */
+    const bool may_be_shared = is_at_further_address(r) || own_address_is_known(r->params.address, address);
+    if (rc == ERR_AUTH && !r->joining.walk.proved && may_be_shared) {
+        rc = ERR_UNREACHABLE; /* Private networks share addresses, so this node has dialled the wrong machine. */
     }
     if (is_host_specific(rc)) {
         host_failed(r, address, rc);

@@ -7,8 +7,11 @@
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/uv/net_internal.h"
+
+#define DOCKER_ID_DIGITS 12
 
 enum { RANK_NONE, RANK_LOOPBACK, RANK_V6, RANK_V4, RANK_ROUTE };
 
@@ -124,12 +127,24 @@ static void add_address(const struct sockaddr *sa, uint16_t port, struct net_add
     }
 }
 
+/* Many machines have the same address on such a bridge, so a peer that dials it reaches itself. */
+static bool is_guest_bridge(const char *name) {
+    static const char *const prefixes[] = {"docker", "podman", "cni", "virbr", "lxcbr", "lxdbr", "incusbr"};
+    for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return strncmp(name, "br-", 3) == 0 && strspn(name + 3, "0123456789abcdef") == DOCKER_ID_DIGITS;
+}
+
 /* A tunnel has no broadcasts, unlike the bridge of a container. */
 static void add_others(const struct ifaddrs *interfaces, bool v6, uint16_t port, bool only_tunnels,
                        struct net_addresses *out) {
     for (int rank = RANK_V4; rank >= RANK_V6; rank--) {
         for (const struct ifaddrs *i = interfaces; i; i = i->ifa_next) {
-            if (address_rank(i, v6) == rank && !(only_tunnels && (i->ifa_flags & IFF_BROADCAST))) {
+            const bool is_skipped = is_guest_bridge(i->ifa_name) || (only_tunnels && (i->ifa_flags & IFF_BROADCAST));
+            if (address_rank(i, v6) == rank && !is_skipped) {
                 add_address(i->ifa_addr, port, out);
             }
         }

@@ -61,6 +61,10 @@ refused 1 'through 10.78.0.1:7440: the swarm runs a newer' "an old node finds th
     ip netns exec "$net-3" "$old" node -d "$work/old" --join "$(shoal 1 invite)"
 expect 0 "an old client logs in over the VPN" env HOME="$work" XDG_CONFIG_HOME="$work/config" \
     ip netns exec "$net-2" "$old" login "$(shoal 1 invite --client)"
+ip -n "$net-3" link set vpn0 down
+run ip netns exec "$net-3" "$new" node -d "$work/blocked" --advertise 192.168.3.2:7440 --join "$(shoal 1 invite)"
+grep -q 'the node is unreachable' "$work/stderr" || fail "a node that dials itself says: $(cat "$work/stderr")"
+ip -n "$net-3" link set vpn0 up
 join 2 1
 join 3 1
 ! grep 'behind NAT\|unreachable at its' "$work"/[123].log || fail "the join has not begun with the VPN"

@@ -6,6 +6,7 @@
 
 struct ifaddrs {
     struct ifaddrs *ifa_next;
+    const char *ifa_name; /* always empty */
     unsigned ifa_flags;
     struct sockaddr *ifa_addr;
     struct sockaddr_in6 storage; /* of that address */

@@ -14,6 +14,7 @@ int getifaddrs(struct ifaddrs **ret_list) {
     struct ifaddrs *list = calloc((size_t)count + 1, sizeof(*list));
     for (int i = 0; list && i < count; i++) {
         list[i] = (struct ifaddrs){.ifa_next = i + 1 < count ? &list[i + 1] : NULL,
+                                   .ifa_name = "",
                                    .ifa_flags = IFF_UP | (all[i].is_internal ? IFF_LOOPBACK : 0),
                                    .ifa_addr = (struct sockaddr *)&list[i].storage,
                                    .storage = all[i].address.address6};
