@@ -12,12 +12,16 @@ struct lasting *lasting_new(struct roster *r);         /* NULL without memory. R
 void lasting_load(struct txn *txn, struct lasting *l); /* runs on the journal's reader thread */
 void lasting_set(struct lasting *l, uint32_t condition, bool holds);
 uint64_t lasting_ms(const struct lasting *l, uint32_t condition); /* 0 unless it holds */
+void lasting_limit(struct lasting *l, uint32_t condition, uint64_t most_ms);
 void lasting_save_if_due(struct lasting *l);
 
 /* overdue.c */
 void overdue_run(struct roster *r); /* periodically */
 bool overdue_includes(const struct roster *r, uint32_t node);
 void overdue_add_facts(const struct roster *r, struct facts *out);
+/* Corrects the own counts by the polled facts, and leaves FACT_OVERDUE only for members that no node has seen lately.
+ */
+void overdue_take_facts(struct roster *r, struct facts *facts);
 
 /* status_facts.c: as roster_facts, but it opens no session and omits the costly forecasts, which only lead to notes.
  * An observer polls all members, and any other node polls one observer. */

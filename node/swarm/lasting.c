@@ -20,8 +20,8 @@ struct lasting {
     uint32_t count;
     struct lasting_item {
         uint32_t condition;
-        uint64_t earlier_ms; /* the total of earlier incarnations */
-        uint64_t since_ms;   /* when this incarnation began to count */
+        uint64_t earlier_ms; /* the total before since_ms */
+        uint64_t since_ms;   /* within this incarnation */
         uint64_t saved_ms;
     } items[CONDITIONS_MAX];
     uint64_t started_ms;
@@ -60,6 +60,16 @@ void lasting_set(struct lasting *l, uint32_t condition, bool holds) {
         l->is_row_wrong |= l->items[i].saved_ms > 0;
         l->items[i] = l->items[--l->count];
     }
+}
+
+void lasting_limit(struct lasting *l, uint32_t condition, uint64_t most_ms) {
+    if (lasting_ms(l, condition) <= most_ms) {
+        return;
+    }
+    struct lasting_item *item = &l->items[index_of(l, condition)];
+    item->earlier_ms = most_ms;
+    item->since_ms = clock_now_ms(l->roster->params.clock);
+    l->is_row_wrong |= item->saved_ms > most_ms;
 }
 
 /* ---- the row ---------------------------------------------------------------------------------------------------- */

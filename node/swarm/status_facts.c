@@ -272,6 +272,7 @@ static void poll_free(struct waiter *waiter) {
 static void poll_complete(struct timer *timer) {
     struct facts_poll *p = CONTAINER(timer, struct facts_poll, timer);
     stalls_take_facts(p->roster, &p->facts);
+    overdue_take_facts(p->roster, &p->facts);
     host_facts_add_shared_kernel(p->roster, &p->facts);
     if (!p->is_quiet) {
         forecast_add_files_fit(p->roster, &p->facts);

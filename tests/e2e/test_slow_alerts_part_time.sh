@@ -4,8 +4,9 @@
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/alerts_lib.sh"
 
+server=1
 rounds() {
-    grep -c '^STATUS=node 1 ' "$work/systemd.log"
+    grep -c "^STATUS=node $server " "$work/systemd.log"
 }
 has_judged_since() { # ROUNDS
     [ "$(rounds)" -gt "$1" ]
@@ -82,3 +83,25 @@ pass_minutes $((400 * 24 * 60))
 start 1
 is_excused
 ok "a date that is 400 days ahead after a restart does not count"
+
+kill_nodes 1
+rm -r "${work:?}"/[123]
+found 1 --arcs 4 --replicas 4
+join 2 1
+join 3 1
+join 4 1 --role part-time
+await_healthy 1 4
+lose 4
+pass_days 6
+stop_node 1
+start 4
+wait_for 60 "node 4 is back" eval "status_json 2 '.members[3].alive' | grep -qx true"
+server=2
+await_look
+await_look
+server=1
+kill_nodes 4
+start 1
+pass_days 2
+is_excused
+ok "a node that has missed a return learns of it from the others"
