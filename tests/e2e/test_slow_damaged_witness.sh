@@ -18,7 +18,7 @@ put 1 "$work/large" large >/dev/null || fail "cannot store"
 stop_node 3
 stop_node 1
 for n in 1 3; do
-    dd if=/dev/zero of="$work/$n/chunks/data.mdb" bs=8192 count=1 conv=notrunc status=none
+    dd if=/dev/zero of="$work/$n/chunks/data.mdb" bs=8192 count=32 conv=notrunc status=none
 done
 for n in 1 2 3; do
     launch $n
