@@ -36,6 +36,7 @@ scrapes_all() { # N
 
 SHOAL=$old
 found 1 --arcs 4 --replicas 2
+await_healthy 1 1 # The first status request adds series, and a starting node sends one itself.
 "$old" metrics -d "$work/1" | series >"$work/first"
 "$new" metrics -d "$work/1" | series | cmp -s - "$work/first" || fail "a new client lacks metrics of an old node"
 mkdir "$work/tree"
@@ -44,9 +45,9 @@ expect 0 "sync works with a node that has no verdict" "$new" sync -q -d "$work/1
 
 SHOAL=$new
 join 2 1
+await_healthy 2 2
 "$old" metrics -d "$work/2" | series >"$work/unpaged"
 [ -z "$(comm -23 "$work/first" "$work/unpaged")" ] || fail "an old client gets fewer series from a new node"
-await_healthy 1 2
 use 2
 shoal 2 metrics | series >"$work/paged"
 is_complete "$work/paged" || fail "series vanish or repeat after ordinary commands"
