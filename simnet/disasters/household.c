@@ -14,8 +14,8 @@
 #define DOMAINS_STREAM 73
 #define DISK_MIN (16 * MIB)
 #define DISK_RATIO_MAX 100
-#define LEFT_MAX (8 * MIB)              /* of a disk that other programs fill, above the node's reserve */
-#define JOIN_BYTES (MIB / 4 + MIB / 32) /* Like any write, the log entries of a join may begin a journal file. */
+#define LEFT_MAX (8 * MIB)             /* of a disk that other programs fill, above the node's reserve */
+#define JOIN_BYTES (MIB / 4 + MIB / 8) /* The moves of a join may begin a journal file, and add pages to the state. */
 #define STEPS_MIN 12
 #define RUN_US (300 * (uint64_t)SIM_SECOND)
 #define BURST_FILES_MAX 30
@@ -181,7 +181,8 @@ static bool take_step(struct disaster *d, struct chunk_spreads *spreads) {
     if (step == drain) {
         return true;
     }
-    return household_await(d, (struct redundancy){.voters = voters}) && (step == join || spread_check(d, spreads));
+    const bool changes_members = step == join || step == leave_and_return; /* The absent host may go out. */
+    return household_await(d, (struct redundancy){.voters = voters}) && (changes_members || spread_check(d, spreads));
 }
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
