@@ -345,8 +345,11 @@ static void sweep_fire(struct timer *t) {
     struct sweep *s = CONTAINER(t, struct sweep, timer);
     CHECK(s->magic == SWEEP_MAGIC);
     CHECK(s->state == SWEEP_IDLE && s->count == 0);
+    const struct groups *g = s->chunks->params.groups;
     if (disk_checking(s->chunks->params.disk)) {
         sweep_after(s, SWEEP_SOON_MS); /* a corrupt page could hide references */
+    } else if (groups_member_state(g, groups_self(g)) == MEMBER_OUT) {
+        sweep_after(s, SWEEP_SOON_MS); /* its arcs return when it is up, and need these chunks (I25) */
     } else if (drops_are_crowded(s->chunks)) {
         sweep_after(
             s, SWEEP_PAUSE_MS); /* a long queue lets the deletions in each file share their syncs, but is bounded */
