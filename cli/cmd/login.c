@@ -101,13 +101,14 @@ static int log_in(struct cli_args *args, const struct login_request *request, st
     return CLI_DONE;
 }
 
-/* These commands concern logins, so they ignore a local node. */
-static int select_login(struct cli_args *args, char names[NAMES_SIZE]) {
+/* These commands concern logins, so they ignore a local node. *ret_login may point into `names`. */
+static int select_login(struct cli_args *args, char names[NAMES_SIZE], const char **ret_login) {
+    *ret_login = args->swarm;
     if (args->swarm || shoal_environment_is_remote()) {
         return CLI_END;
     }
     size_t count = shoal_login_names(names, NAMES_SIZE);
-    args->swarm = names;
+    *ret_login = names;
     if (count == 0) {
         cli_error("%s: there is no login; create one with 'shoal login TICKET'", args->command->name);
         args->exit = CLI_NOT_FOUND;
@@ -119,9 +120,8 @@ static int select_login(struct cli_args *args, char names[NAMES_SIZE]) {
     return CLI_END;
 }
 
-static int open_login(struct cli_args *args, const char *peer, struct shoal **ret_handle) {
-    int rc =
-        shoal_open(SHOAL_OPTIONS(shoal_open_options, .swarm = args->swarm, .remote = true, .peer = peer), ret_handle);
+static int open_login(const char *login, const char *peer, struct shoal **ret_handle) {
+    int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .swarm = login, .remote = true, .peer = peer), ret_handle);
     if (rc != 0) {
         return report_failure(rc);
     }
@@ -132,6 +132,7 @@ static int login_run(struct cli_args *args) {
     struct login_request request = {0};
     struct shoal *shoal = NULL;
     char names[NAMES_SIZE];
+    const char *login = NULL;
     if (cli_parse(args, &request) == CLI_STOP) {
         return args->exit;
     }
@@ -148,7 +149,7 @@ static int login_run(struct cli_args *args) {
     } else if (!request.shows_status && args->swarm) {
         (void)cli_refuse(args, "login: -s selects an existing login; name a new one with --as");
     } else if (request.shows_status) {
-        (void)select_login(args, names);
+        (void)select_login(args, names, &login);
     }
     if (args->exit != CLI_DONE) {
         return args->exit;
@@ -156,7 +157,7 @@ static int login_run(struct cli_args *args) {
 
     int exit_code;
     if (request.shows_status) {
-        exit_code = open_login(args, request.peer, &shoal);
+        exit_code = open_login(login, request.peer, &shoal);
     } else {
         exit_code = log_in(args, &request, &shoal);
     }
@@ -207,9 +208,9 @@ const struct cli_command command_login = {
     .manages_logins = true,
 };
 
-static int log_out(struct cli_args *args) {
+static int log_out(const char *login) {
     struct shoal *shoal;
-    TRY(open_login(args, NULL, &shoal));
+    TRY(open_login(login, NULL, &shoal));
     int rc = shoal_logout(shoal);
     if (rc != 0) {
         cli_error("logout: %s; --forget removes the login without revoking its key", shoal_error());
@@ -220,8 +221,8 @@ static int log_out(struct cli_args *args) {
     return cli_exit_of(rc);
 }
 
-static int forget_login(struct cli_args *args) {
-    const char *name = args->swarm ? args->swarm : getenv("SHOAL_SWARM");
+static int forget_login(struct cli_args *args, const char *login) {
+    const char *name = login ? login : getenv("SHOAL_SWARM");
     if (!name || name[0] == '\0') {
         return cli_refuse(args, "logout: --forget needs the name of a stored login");
     }
@@ -235,6 +236,7 @@ static int forget_login(struct cli_args *args) {
 
 static int logout_run(struct cli_args *args) {
     char names[NAMES_SIZE];
+    const char *login;
     if (cli_parse(args, NULL) == CLI_STOP) {
         return args->exit;
     }
@@ -244,15 +246,15 @@ static int logout_run(struct cli_args *args) {
     if (args->operand_count > 0) {
         args->swarm = args->operands[0];
     }
-    if (select_login(args, names) == CLI_STOP) {
+    if (select_login(args, names, &login) == CLI_STOP) {
         return args->exit;
     }
 
     int exit_code;
     if (cli_given(args, "forget")) {
-        exit_code = forget_login(args);
+        exit_code = forget_login(args, login);
     } else {
-        exit_code = log_out(args);
+        exit_code = log_out(login);
     }
     if (exit_code != CLI_DONE) {
         return exit_code;

@@ -142,7 +142,7 @@ void workspace_reclaim(const struct workspace *w) {
  * moved to `top`, where a later pass finds them. */
 static bool remove_entries(int top, int at, const char *name, unsigned depth) {
     bool changed = false;
-    (void)fchmodat(at, name, 0700, 0);
+    (void)!fchmodat(at, name, 0700, 0);
     const int fd = open_directory(at, name);
     if (fd < 0) {
         return false;
@@ -165,7 +165,7 @@ static bool remove_entries(int top, int at, const char *name, unsigned depth) {
             changed |= unlinkat(fd, entry->d_name, AT_REMOVEDIR) == 0;
         } else if (errno == EISDIR) {
             temp_name(moved);
-            (void)fchmodat(fd, entry->d_name, 0700, 0);
+            (void)!fchmodat(fd, entry->d_name, 0700, 0);
             changed |= renameat(fd, entry->d_name, top, moved) == 0;
         }
     }
