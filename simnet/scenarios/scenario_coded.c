@@ -12,6 +12,7 @@
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/holdings.h"
+#include "simnet/world/partial_faults.h"
 
 #define NODES 3
 #define FILES 6
@@ -358,6 +359,21 @@ void scenario_chunk_before_reference(struct script *s) {
     script_require(s, fixture_info(d, late, CODED_GROUP).applied <= commit, "a follower lacks the reference");
     script_expect(s, coded_count(&f).copies == NODES - 1, "a chunk is written before its reference is applied");
     coded_await(&f, all_copies, "after the reference");
+    fixture_end(d);
+}
+
+/* The chunk arrives after its reference, and waits behind the hung writer of the state. */
+void scenario_killed_in_store(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_run_for(d, 5000);
+    coded_throttle(d, NODES, true);
+    const struct fixture_call *put = fixture_send(d, 1, USER_PUT, "late", CODED_FILE_SIZE, CLIENT_ANY);
+    fixture_run_for(d, 500);
+    sim_disk_hang_writes(fixture_host(d, NODES), DISK_META, sim_now_us(d->stage.swarm.sim) + CODED_PASSES_MS * SIM_MS);
+    coded_throttle(d, NODES, false);
+    script_require(s, !fixture_wait_response(d, put, 3000), "the put waits for the node");
+    fixture_crash(d, NODES, SIM_CRASH_PROCESS);
     fixture_end(d);
 }
 

@@ -143,6 +143,20 @@ void scenario_far_equal(struct script *s) {
     fixture_end(d);
 }
 
+/* ---- responses ---- */
+
+/* Node 2 has the only copy, and dials node 1 for its first large response since its start. */
+void scenario_response_dialling(struct script *s) {
+    struct sim_fixture *d = room_new(s, (struct fixture_options){.nodes = 2, .replicas = 1});
+    script_require(s, fixture_put(d, 1, "file", FILE_SIZE) == 0, "a file is stored");
+    fixture_crash(d, 2, SIM_CRASH_PROCESS);
+    fixture_start(d, 2);
+    script_require(s, fixture_ready(d, 2, SETTLE_MS), "the node starts");
+    const struct fixture_call *get = fixture_send(d, 1, USER_GET, "file", 0, CLIENT_ANY);
+    script_expect(s, fixture_wait_response(d, get, 3000) && get->result.status == 0, "a get waits for a timeout");
+    fixture_end(d);
+}
+
 /* ---- forwarders ---- */
 
 static uint64_t bulk_sent(struct sim_fixture *d, uint32_t host) {

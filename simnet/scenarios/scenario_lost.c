@@ -279,7 +279,10 @@ void scenario_lost_wrong_route(struct script *s) {
     fixture_forge_route(l.sim_fixture, 3, 1, CODED_GROUP);
     fixture_forge_route(l.sim_fixture, 3, 2, CODED_GROUP);
     script_expect(s, request(&l, USER_GET) != 0, "a get of a lost file succeeds");
-    script_expect(s, fixture_run_until(l.sim_fixture, RETRIED_MS, is_reported, &l), "a wrong route hides a loss");
+    script_expect(s, !fixture_run_until(l.sim_fixture, DECLARED_MS / 2, is_reported, &l),
+                  "a replica that may have been removed declares a chunk lost at once");
+    script_expect(s, fixture_run_until(l.sim_fixture, RETRIED_MS - DECLARED_MS / 2, is_reported, &l),
+                  "a wrong route hides a loss");
     fixture_end(l.sim_fixture);
 }
 

@@ -267,6 +267,23 @@ void scenario_part_time_confirms(struct script *s) {
     fixture_end(d);
 }
 
+/* The server receives from the laptop before it can send to it. */
+void scenario_part_time_half_link(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .witnesses = HOST(2)});
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_run_for(d, SOON_MS);
+    script_require(s, set_role(d, 2, MEMBER_PART_TIME) == 0, "the absent node becomes a laptop");
+    fixture_run_for(d, SOON_MS);
+    script_require(s, fixture_info(d, 1, GROUPS_ROOT + 1).config.count == 1, "it has no replica");
+    fixture_block(d, 1, 2, true);
+    fixture_start(d, 2);
+    fixture_run_for(d, 2000);
+    fixture_block(d, 1, 2, false);
+    fixture_run_for(d, 2 * SOON_MS);
+    script_expect(s, fixture_info(d, 2, GROUPS_ROOT + 1).here, "the laptop gets no replica");
+    fixture_end(d);
+}
+
 void scenario_part_time_repair(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){.nodes = 5, .bits = 4, .part_time = HOST(5), .out_after_ms = 10 * GRACE_MS});

@@ -379,6 +379,42 @@ void scenario_witness_needed(struct script *s) {
     fixture_end(d);
 }
 
+/* The witness notices the end of the move as it begins a pass, which outlasts the rest between two passes. */
+void scenario_witness_slow_pass(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 4);
+    coded_fill_disk(d, 2, true);
+    const struct coded_file f = coded_put(d);
+    set_role(d, 4, MEMBER_PART_TIME);
+    script_require(s, fixture_run_until(d, LIMIT_MS, is_joint, &f), "the witness is promoted");
+    set_role(d, 2, MEMBER_WITNESS);
+    for (uint64_t at = 0; at < LIMIT_MS && !s->failed && is_joint(&f); at += 100) {
+        fixture_run_for(d, 100);
+    }
+    script_require(s, !is_joint(&f), "the move ends");
+    fixture_hang_one(d, 2, DISK_CHUNKS, 2 * (uint64_t)HANG_MS);
+    fixture_hang_one(d, WITNESS, DISK_CHUNKS, 2 * (uint64_t)HANG_MS);
+    fixture_run_for(d, 4 * (uint64_t)HANG_MS);
+    coded_fill_disk(d, 2, false);
+    fixture_end(d);
+}
+
+/* Node 2 lacks a chunk and cannot fetch it, so a move of node 4's vote to the witness could not end. */
+void scenario_witness_all_full(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 4);
+    coded_fill_disk(d, 2, true);
+    const struct coded_file f = coded_put(d);
+    coded_fill_disk(d, WITNESS, true);
+    coded_fill_disk(d, 4, true);
+    fixture_run_for(d, HANG_MS);
+    set_role(d, 4, MEMBER_PART_TIME);
+    script_expect(s, !fixture_run_until(d, LIMIT_MS, is_joint, &f), "a full witness replaces a full voter");
+    for (uint32_t node = 2; node <= 4; node++) {
+        coded_fill_disk(d, node, false);
+    }
+    script_require(s, fixture_run_until(d, LIMIT_MS, is_joint, &f), "the witness gets the vote once it has space");
+    fixture_end(d);
+}
+
 void scenario_witness_move_loses(struct script *s) {
     struct sim_fixture *d = witness_fixture(s, 4);
     const struct coded_file f = begin_blocked_move(d);

@@ -57,6 +57,7 @@
     X(again_interrupted, "again-interrupted", "I2, a repeated put reuses the chunks of an interrupted one")            \
     X(again_removed, "again-removed", "I2, a deduplicated put races with the removal of the same content")             \
     X(chunk_before_reference, "chunk-before-reference", "I2, a chunk reaches a replica before its reference")          \
+    X(killed_in_store, "killed-in-store", "a node is killed while a chunk waits for its disk")                         \
     X(again_corrupt, "again-corrupt", "I8, a put must not be deduplicated against corrupt or lost copies")             \
     X(applied_apart, "applied-apart", "I1, replicas crash between committing and applying an entry")                   \
     X(stored_on_one, "stored-on-one", "I6, a put must not be acknowledged while a minority holds its chunks")          \
@@ -204,6 +205,7 @@
     X(far_leader, "far-leader", "a far node leads only if no other can, and its leaders move once")                    \
     X(far_flapping, "far-flapping", "leaders follow neither a wavering round trip nor each change of a path")          \
     X(far_equal, "far-equal", "three equal sites, and a node with a busy CPU, keep their leaders")                     \
+    X(response_dialling, "response-dialling", "a large response waits for a session that is being dialled")            \
     X(sent_once, "sent-once", "a large file leaves its node once, and never through a far node")                       \
     X(slow_forwarder, "slow-forwarder", "I6, a slow or dying forwarder hardly delays a put")                           \
     X(stripes_spread, "stripes-spread", "a long read from a slow disk uses all replicas, in every kind of bucket")     \
@@ -317,6 +319,7 @@
     X(sole_voter_fork, "sole-voter-fork", "I9, it refuses an old copy that has restarted and written more")            \
     X(part_time_order, "part-time-order", "a laptop gets no vote before the second server has one")                    \
     X(part_time_confirms, "part-time-confirms", "I10, a laptop confirms a removal that a sole voter reports")          \
+    X(part_time_half_link, "part-time-half-link", "the link of a new learner returns in one direction first")          \
     X(part_time_repair, "part-time-repair", "the repair of a lost server does not wait for a laptop")                  \
     X(role_changes, "role-changes", "three nodes go through combinations of roles with coded files")                   \
     X(role_keeps_copies, "role-keeps-copies", "a timeout never reduces two servers and a witness to one voter")        \
@@ -505,6 +508,7 @@
     X(limit_founder, "limit-founder", "I25, a full founder keeps its copies beside a larger node")                     \
     X(limit_second, "limit-second", "I25, a full second node keeps its copies until the operator decides")             \
     X(limit_early, "limit-early", "I22, a second node that cannot hold its share refuses no put")                      \
+    X(limit_restart, "limit-restart", "other programs have filled most of a disk while its node was down")             \
     X(limit_witness, "limit-witness", "I25, a full second node keeps its copies beside a small witness")               \
     X(limit_learner, "limit-learner", "I25, a full part-time node keeps its copies")                                   \
     X(limit_weight, "limit-weight", "I25, other programs fill the only disk of a zone")                                \
@@ -691,6 +695,8 @@
     X(witness_relied_on, "witness-relied-on", "I6, a claim and a change of role cancel a release")                     \
     X(witness_move, "witness-move", "I6, a witness does not count as a holder in a move")                              \
     X(witness_needed, "witness-needed", "a change of role leaves a move with two witnesses")                           \
+    X(witness_slow_pass, "witness-slow-pass", "a witness with a slow disk runs one pass at a time")                    \
+    X(witness_all_full, "witness-all-full", "I22, a full witness does not replace a full voter")                       \
     X(witness_move_loses, "witness-move-loses", "a move to a witness loses a data node")                               \
     X(witness_move_coded, "witness-move-coded", "a group decodes before it promotes a witness")                        \
     X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")            \

@@ -121,6 +121,18 @@ TEST(a_node_that_has_multiplexed_never_seems_old_by_closing, setup, teardown) {
     assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
 }
 
+TEST(broken_connections_do_not_blame_an_old_release_for_a_file_system, setup, teardown) {
+    struct fixture *f = *state;
+    const struct client_message request = {.kind = CLIENT_FS_QUERY, .u.fs.bucket = {"b", 1}};
+    client_op_free(f->call);
+    f->call = client_call(f->client, NULL, &(const struct client_call_params){.request = &request, .verb = "lookup"});
+    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
+    assert_int_equal(node_closes(f), CLIENT_MULTIPLEX);
+    assert_int_equal(node_closes(f), CLIENT_FS_QUERY);
+    (void)node_closes(f);
+    assert_int_equal(f->call->status, ERR_CLOSED);
+}
+
 TEST(a_version_error_means_an_old_node, setup, teardown) {
     assert_int_equal(node_refuses(*state, ERR_VERSION), CLIENT_STAT);
 }
