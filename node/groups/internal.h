@@ -175,7 +175,7 @@ struct move {
     bool complete; /* `deciding` has all its chunks. */
     uint8_t requested_row;
     uint8_t reachable; /* Reachable voters when the next step became ready; 0 if no step is ready. */
-    uint16_t prepared; /* One bit for each row of the configuration: the learner waits for others, to vote with them. */
+    uint16_t prepared; /* One bit for each row of the configuration: the replica is ready for the next change. */
     uint8_t removed_count;
     struct removed_replica removed[GROUPS_REMOVED_MAX];
 };

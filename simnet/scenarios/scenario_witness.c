@@ -352,11 +352,13 @@ static bool is_joint(const void *ctx) {
 
 /* The witness replaces node 4, while node 2 lacks a chunk. */
 static struct coded_file begin_blocked_move(struct sim_fixture *d) {
-    coded_fill_disk(d, 2, true);
+    coded_throttle(d, 2, true);
     const struct coded_file f = coded_put(d);
     const int rc = fixture_member(d, 1, CLIENT_DRAIN, number_of(d, 4), true);
     script_require(d->script, rc == 0, "a node drains: %s", err_name(rc));
     script_require(d->script, fixture_run_until(d, LIMIT_MS, is_joint, &f), "the witness is promoted");
+    coded_fill_disk(d, 2, true);
+    coded_throttle(d, 2, false);
     expect_holders(&f, NODE(1) | NODE(4), 15000, "while a node that stays lacks the chunk");
     return f;
 }
@@ -382,10 +384,12 @@ void scenario_witness_needed(struct script *s) {
 /* The witness notices the end of the move as it begins a pass, which outlasts the rest between two passes. */
 void scenario_witness_slow_pass(struct script *s) {
     struct sim_fixture *d = witness_fixture(s, 4);
-    coded_fill_disk(d, 2, true);
+    coded_throttle(d, 2, true);
     const struct coded_file f = coded_put(d);
     set_role(d, 4, MEMBER_PART_TIME);
     script_require(s, fixture_run_until(d, LIMIT_MS, is_joint, &f), "the witness is promoted");
+    coded_fill_disk(d, 2, true);
+    coded_throttle(d, 2, false);
     set_role(d, 2, MEMBER_WITNESS);
     for (uint64_t at = 0; at < LIMIT_MS && !s->failed && is_joint(&f); at += 100) {
         fixture_run_for(d, 100);
@@ -399,18 +403,38 @@ void scenario_witness_slow_pass(struct script *s) {
 }
 
 /* Node 2 lacks a chunk and cannot fetch it, so a move of node 4's vote to the witness could not end. */
-void scenario_witness_all_full(struct script *s) {
+void scenario_witness_move_waits(struct script *s) {
     struct sim_fixture *d = witness_fixture(s, 4);
     coded_fill_disk(d, 2, true);
+    const struct coded_file f = coded_put(d);
+    expect_holders(&f, NODE(1) | NODE(4), HANG_MS, "while a data node is full");
+    script_require(s, fixture_member(d, 1, CLIENT_DRAIN, number_of(d, 4), true) == 0, "the drain begins");
+    fixture_run_for(d, 30000);
+    script_require(s, fixture_member(d, 1, CLIENT_DRAIN_STOP, number_of(d, 4), false) == 0, "it is cancelled");
+    fixture_run_for(d, 30000);
+    const struct raft_config config = fixture_info(d, 1, CODED_GROUP).config;
+    script_expect(s, !raft_config_joint(&config), "a cancelled drain leaves a joint configuration behind");
+
+    coded_fill_disk(d, 2, false);
+    await_holders(&f, DATA_NODES | NODE(4), "when the data node has space again");
+    coded_fill_disk(d, 2, true);
+    fixture_run_for(d, HANG_MS);
+    script_require(s, fixture_member(d, 1, CLIENT_DRAIN, number_of(d, 4), true) == 0, "the drain begins again");
+    await_holders(&f, DATA_NODES, "after a drain beside a full node that has all chunks");
+    coded_fill_disk(d, 2, false);
+    fixture_end(d);
+}
+
+void scenario_witness_all_full(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 4);
     const struct coded_file f = coded_put(d);
     coded_fill_disk(d, WITNESS, true);
     coded_fill_disk(d, 4, true);
     fixture_run_for(d, HANG_MS);
     set_role(d, 4, MEMBER_PART_TIME);
     script_expect(s, !fixture_run_until(d, LIMIT_MS, is_joint, &f), "a full witness replaces a full voter");
-    for (uint32_t node = 2; node <= 4; node++) {
-        coded_fill_disk(d, node, false);
-    }
+    coded_fill_disk(d, WITNESS, false);
+    coded_fill_disk(d, 4, false);
     script_require(s, fixture_run_until(d, LIMIT_MS, is_joint, &f), "the witness gets the vote once it has space");
     fixture_end(d);
 }

@@ -696,6 +696,7 @@
     X(witness_move, "witness-move", "I6, a witness does not count as a holder in a move")                              \
     X(witness_needed, "witness-needed", "a change of role leaves a move with two witnesses")                           \
     X(witness_slow_pass, "witness-slow-pass", "a witness with a slow disk runs one pass at a time")                    \
+    X(witness_move_waits, "witness-move-waits", "no move to a witness begins beside a full node that lacks chunks")    \
     X(witness_all_full, "witness-all-full", "I22, a full witness does not replace a full voter")                       \
     X(witness_move_loses, "witness-move-loses", "a move to a witness loses a data node")                               \
     X(witness_move_coded, "witness-move-coded", "a group decodes before it promotes a witness")                        \

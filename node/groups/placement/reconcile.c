@@ -130,10 +130,14 @@ static bool is_whole(void *ctx, uint64_t id) {
 
 /* Records that the queried replica holds all chunks referenced at the query's index. */
 static void note_complete(struct replica *r, const struct replica_query *query) {
-    if (query->index == r->move.whole_at && raft_config_joint(raft_config(r->raft))) {
+    const struct raft_config *config = raft_config(r->raft);
+    const struct raft_replica *row = raft_config_find(config, query->target);
+    if (query->index == r->move.whole_at && raft_config_joint(config)) {
         note_whole(r, query->target);
     } else if (r->move.deciding == query->target && r->move.decided_at == query->index) {
         r->move.complete = true;
+    } else if (row && row->flags == RAFT_VOTER && !raft_config_joint(config)) {
+        r->move.prepared |= (uint16_t)(1u << (row - config->replicas));
     }
 }
 
@@ -279,6 +283,64 @@ static bool promotion_lacks_space(const struct replica *r, const struct raft_rep
     return groups_member_state(r->groups, leaving->node) == MEMBER_UP;
 }
 
+/* Returns whether the voter is known to have all chunks. If not, it is queried. */
+static bool confirm_complete(struct replica *r, const struct raft_replica *voter) {
+    const struct groups_hooks *hooks = &r->groups->params.hooks;
+    const struct raft_config *config = raft_config(r->raft);
+    if (voter->id == r->id) {
+        return hooks->complete(hooks->ctx, r->group, r->applied);
+    }
+    if (r->move.prepared & 1u << (raft_config_find(config, voter->id) - config->replicas)) {
+        return true;
+    }
+    const bool was_querying = r->move.querying;
+    send_request(r, voter->node, OP_REPLICA_CHUNKS, voter->id, r->applied);
+    r->move.requested_row += r->move.querying != was_querying;
+    return false;
+}
+
+/* Returns whether the voter is in the new half only, or has the space to fetch the chunks that it lacks. */
+static bool can_complete(const struct replica *r, const struct raft_replica *voter) {
+    return !(voter->flags & RAFT_VOTER_OLD) || !plan_is_full(r->groups, voter->node);
+}
+
+/* A joint configuration cannot be undone, and ends only when a majority of the new voters has all chunks. If that
+ * majority needs a full voter that lacks some, it would block every later change, even a lower replica count. A group
+ * with a voter that is given up cannot wait. */
+static bool swap_can_end(struct replica *r, const struct raft_config *joint) {
+    const struct raft_replica *full[RAFT_REPLICAS_MAX];
+    uint32_t leaving = 0, staying = 0, witnesses = 0, complete = 0, full_count = 0;
+    for (const struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {
+        if (row->flags != RAFT_LEARNER && replica_is_given_up(r, row)) {
+            return true;
+        }
+        if (!(row->flags & RAFT_VOTER)) {
+            leaving += (row->flags & RAFT_VOTER_OLD) != 0;
+            continue;
+        }
+        staying++;
+        if (groups_is_witness(r->groups, row->node)) {
+            witnesses++;
+        } else if (can_complete(r, row)) {
+            complete++;
+        } else {
+            full[full_count++] = row;
+        }
+    }
+    if (2 * witnesses >= staying) {
+        complete += witnesses; /* They then fetch the chunks. */
+    }
+    if (r->group == GROUPS_ROOT || leaving == 0 || full_count == 0) {
+        return true;
+    }
+
+    const uint32_t first = r->move.requested_row; /* Only one query can be outstanding, so the voters take turns. */
+    for (uint32_t i = 0; i < full_count && 2 * complete <= staying; i++) {
+        complete += confirm_complete(r, full[(first + i) % full_count]);
+    }
+    return 2 * complete > staying;
+}
+
 /* Returns whether the learner may get a vote. If not, it creates the replica, or waits for its log and its chunks. */
 static bool prepare_learner(struct replica *r, const struct raft_status *status, const struct raft_replica *learner) {
     const struct raft_progress *progress = replica_progress_of(status, learner->id);
@@ -320,6 +382,9 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
         return;
     }
     const struct raft_config joint = plan_joint(r, config, learner->id, leaving ? leaving->id : 0);
+    if (!swap_can_end(r, &joint)) {
+        return;
+    }
     if (!goal_has(goal, learner->node) || domain_guard_may_enter(r, &joint)) {
         (void)swap_voters(r, &joint);
     }
@@ -562,6 +627,9 @@ static enum replica_progress step_directly(struct replica *r, const struct raft_
     const struct raft_config joint = plan_direct(r, config, goal);
     if (plan_count_voters(config) > goal->count) {
         return drop_voters(r, &joint, plan_surplus_voter(r, config, goal, 0), may_start);
+    }
+    if (!swap_can_end(r, &joint)) {
+        return WAITING;
     }
     return swap_voters(r, &joint) ? MOVING : WAITING;
 }
