@@ -3,6 +3,7 @@
 # a Debian suite such as trixie. With USER, they run as a new user who has sudo. It tests the committed HEAD, and needs root.
 # It prints the CPU time of each command. KEEP=1 keeps the root.
 set -eu
+[ "$(id -u)" -eq 0 ] || exec sudo sh "$0" "$@"
 suite=$1
 user=${2:-root}
 top=$(cd "$(dirname "$0")/.." && pwd)

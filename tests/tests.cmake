@@ -3,13 +3,12 @@
 # runs everything by its labels:
 #   unit, sim, lint    what the name says
 #   scenarios, seeds   runs of shoal-simnet: the scenarios, and the seeds 1 to 24
-#   regression         a run from sim/failed_seeds.txt
 #   e2e                real nodes, as processes
 #   check              in the default run; see the end of this file
 #   http               tests a gateway on libmicrohttpd
-#   slow               left to the stage "slow"
-#   long               takes minutes, so the stage "slow" does not start it near its end
-#   serial             needs the machine to itself
+#   slow               not in the stages "check" and "dev"
+#   heavy              named in heavy.txt, and so left to releases
+#   fuzz, distributions  the tests of those stages
 #   previous           a test of the previous release
 #   threads            has threads: run under the thread sanitizer too
 enable_testing()
@@ -17,30 +16,16 @@ set(tests ${CMAKE_CURRENT_SOURCE_DIR}/tests)
 set(unsampled_timeout 7200) # for a test that takes a sample of its own, which SAMPLE_ALL turns off
 # What has threads, and nothing else, so that the thread sanitizer's build stays small.
 add_custom_target(threaded)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${tests}/heavy.txt)
+file(STRINGS ${tests}/heavy.txt heavy_tests REGEX "^[a-z]")
+list(TRANSFORM heavy_tests REPLACE " .*" "")
 
-set(long_tests test_sim_members test_sim_swarm e2e_large_file e2e_manual e2e_s3 e2e_slow_failover e2e_slow_minio e2e_slow_mount
-    e2e_slow_package e2e_slow_part_time e2e_slow_python e2e_slow_s3 e2e_slow_s3_restarts e2e_slow_soak e2e_slow_web_pages
-    e2e_slow_etcd_clients e2e_slow_etcd_differential e2e_slow_etcd_kubernetes e2e_slow_etcd_limits e2e_slow_etcd_patroni
-    previous_slow_python previous_slow_s3)
-
-# Adds a test that skips itself when its stage has run out of time.
-function(add_test_in_time name)
-  set(seconds 0)
-  if(name MATCHES "_slow_(minio|package|python)$")
-    set(seconds 900)
-  elseif(name IN_LIST long_tests)
-    set(seconds 300)
-  endif()
-  add_test(NAME ${name} COMMAND sh ${tests}/in_time.sh ${seconds} ${ARGN})
+# Adds a test that may skip itself.
+function(add_checked_test name)
+  add_test(NAME ${name} COMMAND ${ARGN})
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
   # A shell goes on after a misspelt check, and Python after a failed assertion in a thread.
   set_property(TEST ${name} PROPERTY FAIL_REGULAR_EXPRESSION "\\.sh: [0-9]+: [^ ]+: not found" "Exception in thread")
-endfunction()
-
-# Adds a run of the simulator, which may start up to 18 minutes after that time. Only a slow machine gets so far.
-function(add_simulation name)
-  add_test(NAME ${name} COMMAND sh ${tests}/in_time.sh -1080 ${ARGN})
-  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
 endfunction()
 
 # The programs that the default run needs.
@@ -56,7 +41,7 @@ if(absent_parts)
   endif()
   foreach(script ${core_scripts})
     string(REGEX REPLACE "^test_" "" name ${script})
-    add_test_in_time(e2e_${name} sh ${tests}/e2e/${script}.sh)
+    add_checked_test(e2e_${name} sh ${tests}/e2e/${script}.sh)
     set_tests_properties(e2e_${name} PROPERTIES LABELS e2e TIMEOUT 900 ENVIRONMENT SHOAL=$<TARGET_FILE:shoal>)
   endforeach()
   return()
@@ -73,7 +58,7 @@ function(shoal_test name sources library)
   target_link_libraries(${name} PRIVATE test_runner ${library} shoal_options)
   # Test code takes longer to optimize than to run.
   target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo,Release>:-O1>)
-  add_test_in_time(${name} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${name}>)
+  add_checked_test(${name} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${name}>)
   set_tests_properties(${name} PROPERTIES LABELS "${ARGN}" TIMEOUT 600)
   if("threads" IN_LIST ARGN)
     add_dependencies(threaded ${name})
@@ -94,7 +79,7 @@ foreach(source ${unit_tests})
     shoal_test(${name} ${source} shoal_recovery unit)
   elseif(name STREQUAL "test_resources")
     shoal_test(${name} ${source} shoal_system unit)
-  elseif(name MATCHES "^test_(raft_|rights$|fs_holder$)") # these need the disk of a bare core, or the simulated ports
+  elseif(name MATCHES "^test_(raft_|rights$|fs_holder$|put_decisions$)") # these need the disk of a bare core, or the simulated ports
     shoal_test(${name} ${source} shoal_scenarios unit)
   else()
     shoal_test(${name} ${source} shoal_node unit)
@@ -131,7 +116,7 @@ foreach(source ${sim_tests})
   shoal_test(${name} ${source} shoal_scenarios sim)
 endforeach()
 # These start no node, so nothing else asks for the ports, which precede the node on the link line.
-foreach(name test_rights test_fs_holder test_sim_slots)
+foreach(name test_rights test_fs_holder test_put_decisions test_sim_slots)
   target_link_options(${name} PRIVATE LINKER:--undefined=sim_fixture_new)
 endforeach()
 
@@ -139,9 +124,9 @@ endforeach()
 if(TARGET shoal-simnet)
   set(seed_tests 8)
   foreach(part RANGE 1 ${seed_tests})
-    add_simulation(sim_seeds_${part} sh ${tests}/sim/seeds.sh $<TARGET_FILE:shoal-simnet> ${part} ${seed_tests})
+    add_test(NAME sim_seeds_${part} COMMAND sh ${tests}/sim/seeds.sh $<TARGET_FILE:shoal-simnet> ${part} ${seed_tests})
     set_tests_properties(sim_seeds_${part} PROPERTIES LABELS "sim;seeds;slow" TIMEOUT 1200 COST 100)
-    if(SHOAL_SANITIZE) # Its findings depend on the code that runs, not on how often it runs.
+    if(SHOAL_SANITIZE OR SHOAL_COVERAGE) # Its findings depend on the code that runs, not on how often it runs.
       set_tests_properties(sim_seeds_${part} PROPERTIES ENVIRONMENT "SIM_SEEDS=${seed_tests};SIM_MINUTES=2")
     endif()
   endforeach()
@@ -154,24 +139,15 @@ if(NOT SHOAL_SANITIZE)
   foreach(kind dead-disks dead-majority dead-root dead-stale dead-rewritten dead-in-turn role-change coding-change
                rotten-chunks rotten-rows bad-page sole-voter rolled-back)
     string(REPLACE - _ name sim_disaster_${kind})
-    add_simulation(${name} $<TARGET_FILE:shoal-simnet> --disaster ${kind} --seeds 1..4)
+    add_test(NAME ${name} COMMAND $<TARGET_FILE:shoal-simnet> --disaster ${kind} --seeds 1..4)
     set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 600)
   endforeach()
-  add_simulation(sim_disaster_household $<TARGET_FILE:shoal-simnet> --disaster household --seeds 1..24)
+  add_test(NAME sim_disaster_household COMMAND $<TARGET_FILE:shoal-simnet> --disaster household --seeds 1..24)
   set_tests_properties(sim_disaster_household PROPERTIES LABELS "sim;slow" TIMEOUT 600)
 
   foreach(number RANGE 1 4)
-    add_simulation(sim_fresh_seed_${number} sh ${tests}/sim/fresh_seed.sh $<TARGET_FILE:shoal-simnet> ${number})
+    add_test(NAME sim_fresh_seed_${number} COMMAND sh ${tests}/sim/fresh_seed.sh $<TARGET_FILE:shoal-simnet> ${number})
     set_tests_properties(sim_fresh_seed_${number} PROPERTIES LABELS slow TIMEOUT 1200 COST 50)
-  endforeach()
-
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${tests}/sim/failed_seeds.txt)
-  file(STRINGS ${tests}/sim/failed_seeds.txt failed_runs REGEX "^[^#]")
-  foreach(run ${failed_runs})
-    string(REGEX REPLACE "[^a-z0-9]+" _ name "sim_regression ${run}")
-    separate_arguments(arguments UNIX_COMMAND ${run})
-    add_simulation(${name} $<TARGET_FILE:shoal-simnet> ${arguments})
-    set_tests_properties(${name} PROPERTIES LABELS "regression;slow" TIMEOUT 1800 COST 100)
   endforeach()
 
   # Three mutations, and a sample that changes with each commit; all of them are tried by hand, see tests/README.md.
@@ -179,7 +155,7 @@ if(NOT SHOAL_SANITIZE)
     add_test(NAME sim_mutate COMMAND sh ${tests}/sim/mutate.sh --seeds 1 --limit 1
              --only vote-forgotten,leader-counts-unsynced,commit-unverified ${CMAKE_BINARY_DIR})
     set_tests_properties(sim_mutate PROPERTIES LABELS sim TIMEOUT 300 RESOURCE_LOCK mutants COST 50)
-    add_simulation(sim_mutate_sample sh ${tests}/sim/mutate.sh --sample 25 ${CMAKE_BINARY_DIR})
+    add_test(NAME sim_mutate_sample COMMAND sh ${tests}/sim/mutate.sh --sample 25 ${CMAKE_BINARY_DIR})
     set_tests_properties(sim_mutate_sample PROPERTIES LABELS "sim;slow" TIMEOUT ${unsampled_timeout}
                          RESOURCE_LOCK mutants COST 100)
   endif()
@@ -188,14 +164,14 @@ endif()
 # Every scenario from one seed. The stage "dev" has the first part.
 set(scenario_tests 10)
 foreach(part RANGE 1 ${scenario_tests})
-  add_simulation(sim_scenarios_${part} sh ${tests}/sim/scenarios.sh $<TARGET_FILE:shoal-simnet> ${part} ${scenario_tests})
+  add_test(NAME sim_scenarios_${part} COMMAND sh ${tests}/sim/scenarios.sh $<TARGET_FILE:shoal-simnet> ${part} ${scenario_tests})
   set_tests_properties(sim_scenarios_${part} PROPERTIES LABELS "sim;scenarios" TIMEOUT 1200 COST 50)
   if(part GREATER 1)
     set_property(TEST sim_scenarios_${part} APPEND PROPERTY LABELS slow)
   endif()
 endforeach()
 # So many seeds reach each step of each operation once.
-add_simulation(sim_steps sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
+add_test(NAME sim_steps COMMAND sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
 set_tests_properties(sim_steps PROPERTIES LABELS "sim;slow" TIMEOUT 600 COST 100)
 
 # Each script gets the program as $SHOAL, and beside it the programs of the same folder: peers that misbehave. They wait
@@ -232,7 +208,7 @@ if(TARGET shoal)
   foreach(script ${e2e_tests})
     get_filename_component(name ${script} NAME_WLE)
     string(REGEX REPLACE "^test_" "e2e_" name ${name})
-    add_test_in_time(${name} sh ${script})
+    add_checked_test(${name} sh ${script})
     set(labels e2e)
     if(name MATCHES "^e2e_slow_")
       list(APPEND labels slow)
@@ -249,19 +225,19 @@ if(TARGET shoal)
     endif()
     if(name MATCHES "_(matrix|rolling_upgrade|soak)$")
       set_tests_properties(${name} PROPERTIES TIMEOUT ${unsampled_timeout})
-    elseif(SHOAL_SANITIZE OR name IN_LIST long_tests)
+    elseif(SHOAL_SANITIZE OR name IN_LIST heavy_tests)
       set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
     endif()
     if(name MATCHES "_(failover|quickstart)$")
-      set_tests_properties(${name} PROPERTIES RUN_SERIAL ON LABELS "${labels};serial")
+      set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
     endif()
   endforeach()
 endif()
 
-# The previous release's tests of the commands, S3 and Python. The two long ones take turns with the other slow tests.
+# The previous release's tests of the commands, S3 and Python.
 foreach(name agent backup coordination file_commands jobs keys leading_options objects python recipes remote_clients s3 slow_cli
         slow_python slow_s3 slow_submit tree_folders tree_safety trees txns versions)
-  add_test_in_time(previous_${name} sh ${tests}/compat/previous/run.sh ${name})
+  add_checked_test(previous_${name} sh ${tests}/compat/previous/run.sh ${name})
   set_tests_properties(previous_${name} PROPERTIES LABELS "previous;slow" TIMEOUT 1800
                        ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
 endforeach()
@@ -274,10 +250,11 @@ set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce 
              e2e_memory_large e2e_power_cuts e2e_recipes e2e_reference e2e_renumbering e2e_s3 e2e_service_records
              e2e_services e2e_space e2e_spaces e2e_supervisor e2e_tree_folders e2e_web
              APPEND PROPERTY LABELS slow)
-set_property(TEST ${long_tests} APPEND PROPERTY LABELS long)
-set_property(TEST ${long_tests} previous_s3 PROPERTY COST 200)
+# These take minutes, so they start first.
+set_tests_properties(test_sim_members test_sim_swarm e2e_manual e2e_s3 e2e_slow_mount e2e_slow_part_time e2e_slow_planned_stops
+                     e2e_slow_web_pages previous_s3 PROPERTIES COST 200 TIMEOUT 1800)
 
-# Without libFuzzer, a fuzzer is a test that replays its seed inputs. The stage "dev" thus shows that each one links.
+# Without libFuzzer, a fuzzer is a test that replays its seed inputs, and so shows that it links.
 if(SHOAL_FUZZ OR NOT SHOAL_SANITIZE)
   add_custom_target(fuzzers)
   add_library(replay_main OBJECT ${tests}/fuzz/replay.c)
@@ -294,6 +271,8 @@ if(SHOAL_FUZZ OR NOT SHOAL_SANITIZE)
     endif()
     if(SHOAL_FUZZ)
       target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+      add_test(NAME ${name} COMMAND sh ${tests}/fuzz/run.sh ${CMAKE_BINARY_DIR} ${name})
+      set_tests_properties(${name} PROPERTIES LABELS fuzz TIMEOUT ${unsampled_timeout})
     else()
       target_link_libraries(${name} PRIVATE replay_main)
       string(REGEX REPLACE "^fuzz_" "" subject ${name})
@@ -343,11 +322,10 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
            ${CMAKE_BINARY_DIR}/compile_commands.json)
   add_test(NAME lint_subjects COMMAND sh ${tests}/lint/subjects.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   add_test(NAME lint_selftest COMMAND sh ${tests}/lint/selftest.sh)
-  add_test(NAME lint_tidy COMMAND sh ${tests}/lint/tidy.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals lint_subjects
-                       lint_limits lint_pointers lint_hardening lint_selftest lint_tidy
+                       lint_limits lint_pointers lint_hardening lint_selftest
                        PROPERTIES LABELS lint TIMEOUT 600)
-  set_tests_properties(lint_shell lint_format PROPERTIES COST 50)
+  set_tests_properties(lint_shell lint_format PROPERTIES COST 200)
   # shellcheck analyses lib.sh again for each script that sources it.
   set_tests_properties(lint_shell PROPERTIES LABELS "lint;slow" TIMEOUT 1800)
   add_test(NAME lint_musl COMMAND sh ${tests}/lint/musl.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
@@ -360,8 +338,16 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   # It installs ESLint and TypeScript from npm.
   add_test(NAME lint_javascript COMMAND sh ${tests}/lint/javascript.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   set_tests_properties(lint_javascript PROPERTIES LABELS "lint;slow" TIMEOUT 600)
-  # It keeps every processor busy by itself.
-  set_tests_properties(lint_tidy PROPERTIES PROCESSORS 2)
+  add_test(NAME lint_tidy COMMAND sh ${tests}/lint/tidy.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+  add_test(NAME lint_tidy_changed COMMAND sh ${tests}/lint/tidy.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR} changed)
+  set_tests_properties(lint_tidy lint_tidy_changed PROPERTIES LABELS lint TIMEOUT 7200 PROCESSORS 2 COST 300)
+
+  foreach(run bookworm:root trixie:tester unstable:root)
+    string(REPLACE : ";" run ${run})
+    list(GET run 0 suite)
+    add_test(NAME distribution_${suite} COMMAND sh ${tests}/distribution.sh ${run})
+    set_tests_properties(distribution_${suite} PROPERTIES LABELS distributions TIMEOUT 7200)
+  endforeach()
 endif()
 
 # The default run is a user's check of the program on a new system. With its build, it may take twice the CPU time of the
@@ -384,3 +370,8 @@ if(TEST sim_short_seed)
 endif()
 set_property(TEST ${checks} APPEND PROPERTY LABELS check)
 set_property(TEST e2e_etcd e2e_s3 e2e_web APPEND PROPERTY LABELS http)
+foreach(name ${heavy_tests})
+  if(TEST ${name} OR NOT SHOAL_SANITIZE) # A name without a test is an error, but sanitizer builds have fewer tests.
+    set_property(TEST ${name} APPEND PROPERTY LABELS heavy)
+  endif()
+endforeach()

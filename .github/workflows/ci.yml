@@ -15,6 +15,12 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {level: landing, command: sh .ci/run}
+          - {level: rotation, command: STRICT=1 sh tests/run.sh rotation}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
@@ -36,13 +42,16 @@ jobs:
       - uses: actions/cache@v6
         with:
           path: ${{ env.CCACHE_DIR }}
-          key: ccache-${{ github.sha }}
-          restore-keys: ccache-
-      - run: sh .ci/run
+          key: ccache-${{ matrix.level }}-${{ github.sha }}
+          restore-keys: ccache-${{ matrix.level }}-
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: ${{ matrix.command }}
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
-          name: logs
+          name: logs-${{ matrix.level }}
           path: |
             build/logs
             build/fuzz/findings

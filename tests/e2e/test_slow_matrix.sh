@@ -17,6 +17,9 @@ at_end() {
 }
 
 # test_slow_rolling_upgrade.sh leaves the release that it has built beside the program.
+for release in ${SAMPLE_ALL:+88d52cbb aa2a776a}; do
+    sh "$e2e/build_release.sh" "$release" "$TOOLS/shoal-$release" || exit
+done
 [ ! -x "$TOOLS/shoal-88d52cbb" ] || : "${SHOAL_0_3_0:=$TOOLS/shoal-88d52cbb}"
 [ ! -x "$TOOLS/shoal-aa2a776a" ] || : "${SHOAL_0_4_0:=$TOOLS/shoal-aa2a776a}"
 

@@ -63,10 +63,8 @@ make_acls a/made || fail 'ACLs cannot be set'
 same_acls b/made
 cp -a local a/copied || fail 'cp -a'
 same_acls b/copied
-if command -v rsync >/dev/null; then
-    rsync -aA b/made/ a/synced || fail 'rsync -A'
-    same_acls b/synced
-fi
+rsync -aA b/made/ a/synced || fail 'rsync -A'
+same_acls b/synced
 expect 0 'an ACL grants access' as_user 1001 cp b/copied/shared/file b/copied/shared/new
 expect 1 'it grants none to other users' as_user 1003 cat b/copied/shared/file
 setfacl -m u:1001:- a/copied/shared/file

@@ -44,6 +44,8 @@ if install_s3_clients >/dev/null 2>&1; then
     expect 0 "the aws command that it prints works" \
         env -i PATH="$s3_venv/bin:$PATH" HOME="$work" AWS_EC2_METADATA_DISABLED=true sh -c "$hint"
     grep -q ' shoal$' "$work/stdout" || fail "aws does not list the stored file"
+else
+    echo 'skip: the S3 clients cannot be installed from PyPI'
 fi
 
 stopped="$(quickstart_pids) $(cat "$work/q/s3.pid" "$work/q/web.pid")"

@@ -38,13 +38,9 @@ finds_members 'rescue --peer'
 kill_nodes 3 4 5
 rm -r "${work:?}"/[1-5] "$work"/[1-5].*
 
-# test_slow_rolling_upgrade.sh builds the old program.
 new=$SHOAL
 SHOAL=${OLD_SHOAL:-$TOOLS/shoal-361ed56}
-if [ ! -x "$SHOAL" ]; then
-    echo "note: $SHOAL is missing, so a swarm of an old release is not tested"
-    exit 0
-fi
+sh "$e2e/build_release.sh" 361ed56 "$SHOAL" || exit
 strand
 SHOAL=$new
 start 3

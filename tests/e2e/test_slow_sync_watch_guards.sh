@@ -129,7 +129,7 @@ full_bucket() {
 disks() {
     mkdir -p small top/disk
     if ! mount -t tmpfs -o size=1m none small 2>/dev/null; then
-        echo 'disks: not tested without the right to mount'
+        echo 'skip: the case disks needs the right to mount'
         return
     fi
     mount -t tmpfs none top/disk
@@ -177,7 +177,7 @@ new_directory() {
 new_disk() {
     mkdir disk
     if ! mount -t tmpfs none disk 2>/dev/null; then
-        echo 'new_disk: not tested without the right to mount'
+        echo 'skip: the case new_disk needs the right to mount'
         return
     fi
     fill disk 10

@@ -6,6 +6,6 @@ seed=$(sh "$(dirname "$0")/../sample.sh" number "seed $2")
 set -- --seed "$seed" --minutes "${SIM_MINUTES:-5}"
 echo "to repeat this run: $simnet $*"
 "$simnet" "$@" || {
-    echo "fix the fault, and add this line to tests/sim/failed_seeds.txt: $*"
+    echo "fix the fault, and give it a scenario and a mutation"
     exit 1
 }

@@ -1,4 +1,4 @@
-# The tests of the Windows build, which run under Wine. The scripts also need the Linux program in $SHOAL.
+# The tests of the Windows build, which run under Wine. The scripts also need the Linux program in build/release.
 enable_testing()
 set(tests ${CMAKE_SOURCE_DIR}/tests)
 add_custom_target(checked)
@@ -41,5 +41,5 @@ foreach(script ${scripts})
   string(REGEX REPLACE ".*/test_(.*)\\.sh$" "windows_\\1" name ${script})
   add_test(NAME ${name} COMMAND sh ${script})
   set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 1800 SKIP_RETURN_CODE 77
-                       ENVIRONMENT "SHOAL_ZIP=${windows_zip};WINDOWS_BUILD=${CMAKE_BINARY_DIR}")
+                       ENVIRONMENT "SHOAL=${CMAKE_SOURCE_DIR}/build/release/shoal;SHOAL_ZIP=${windows_zip};WINDOWS_BUILD=${CMAKE_BINARY_DIR}")
 endforeach()
