@@ -12,7 +12,7 @@ import subprocess
 import pytest
 
 from harness import LIMIT_S, wait_for
-from policies import table_policy
+from policies import hashed_table_policy, table_policy
 
 pytestmark = pytest.mark.slow
 HERE = pathlib.Path(__file__).resolve().parent
@@ -171,6 +171,25 @@ def test_pyarrow_writes_a_partitioned_data_set(gateway, bucket):
     assert stored.count_rows(filter=pyarrow.dataset.field("day") == "day 1") == 25000
     store.delete_dir(path)
     assert store.get_file_info(path).type == pyarrow.fs.FileType.NotFound
+
+
+def test_pyarrow_removes_a_large_directory_with_a_catalogs_credentials(gateway, s3, bucket):
+    import pyarrow.fs
+
+    table = "warehouse/sales/europe/orders_by_customer_5f0c7a52-9d1e-4c3b-8a47-2e6b1d90c3f4"
+    key = gateway.assume_role(Policy=hashed_table_policy(bucket, table))
+    store = pyarrow.fs.S3FileSystem(
+        endpoint_override=gateway.url,
+        access_key=key.access_key,
+        secret_key=key.secret_key,
+        session_token=key.token,
+        region="us-east-1",
+    )
+    for number in range(1000):
+        name = f"{table}/data/day%3D2030-01-01/00000-{number}-{'5f0c7a52' * 16}.parquet"
+        assert gateway.raw("PUT", f"/{bucket}/{name}", key=key).status == 200
+    store.delete_dir(f"{bucket}/{table}/data")
+    assert s3.list_objects_v2(Bucket=bucket, Prefix=f"{table}/data")["KeyCount"] == 0
 
 
 def test_the_manual_on_temporary_credentials(gateway, s3, tmp_path, monkeypatch):

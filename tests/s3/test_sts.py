@@ -12,7 +12,7 @@ import urllib3
 
 import signing
 from harness import ROLE, Key, error_of, read_response, wait_for
-from policies import policy, statement, table_policy
+from policies import hashed_table_policy, policy, statement, table_policy
 
 FORM = {"content-type": "application/x-www-form-urlencoded"}
 DENIED, UNKNOWN_KEY = (403, "AccessDenied"), (403, "InvalidAccessKeyId")
@@ -169,14 +169,31 @@ def test_a_restriction_is_applied_or_refused(gateway):
         assert post(gateway, "Action=AssumeRole&" + parameters)[1] == code, parameters[:200]
 
 
-def test_the_work_for_a_session_policy_is_limited(gateway, bucket):
-    def refusals(text):
-        objects = [{"Key": f"t/{number:01000}"} for number in range(1000)]
+def test_the_work_for_a_session_policy_is_limited(gateway, s3, bucket):
+    def refusals(text, folder="t"):
+        objects = [{"Key": f"{folder}/".ljust(1020, "0") + f"{number:04}"} for number in range(1000)]
         client = gateway.client(gateway.assume_role(Policy=text))
-        return len(client.delete_objects(Bucket=bucket, Delete={"Objects": objects}).get("Errors", []))
+        return client.delete_objects(Bucket=bucket, Delete={"Objects": objects}).get("Errors", [])
 
-    assert refusals(table_policy(bucket, "t")) == 0
-    assert 900 < refusals(policy(statement("s3:*"), statement("s3:*", "other/*" + "0" * 3000))) < 1000
+    table = "warehouse/" + "n" * 200
+    assert refusals(hashed_table_policy(bucket, table), f"0110/1011/0001/10010110/{table}") == []
+    assert refusals(policy(statement("s3:*"), statement("s3:*", "other/*" + "0" * 3000))) == []
+
+    # The Deny is slow to match, and applies only to the last key, which the limit must not expose.
+    last = "t/".ljust(1020, "0") + "0999"
+    s3.put_object(Bucket=bucket, Key=last)
+    refused = refusals(policy(statement("s3:*"), statement("s3:*", f"{bucket}/*{last[500:]}", "Deny")))
+    assert 1 < len(refused) < 1000
+    assert all(error["Code"] == "AccessDenied" and "134,217,728 steps" in error["Message"] for error in refused)
+    s3.head_object(Bucket=bucket, Key=last)
+
+
+def test_the_limit_of_work_holds_within_one_match(gateway, bucket):
+    slow = {"StringNotLike": {"aws:Referer": "*" + "0" * 3500 + "1"}}
+    key = gateway.assume_role(Policy=policy(statement("s3:*", Condition=slow)))
+    assert gateway.raw("GET", f"/{bucket}", {"referer": "1" * 24000}, key=key).status == 200
+    response = gateway.raw("GET", f"/{bucket}", {"referer": "0" * 24000}, key=key)
+    assert response.error == DENIED and "134,217,728 steps" in response.text_of("Message")
 
 
 def test_other_services_name_their_alternative(gateway):

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/gateways/s3/auth/session_policy.h"
 #include "cli/gateways/s3/auth/sts.h"
 #include "cli/gateways/s3/call_internal.h"
 #include "cli/gateways/s3/routes.h"
@@ -187,6 +188,9 @@ static void fail_with(struct s3_call *c, enum s3_error error, const char *messag
     }
 
     c->error = error;
+    if (error == S3_AccessDenied && s3_session_overrun(r)) {
+        message = s3_session_overrun(r);
+    }
     if (info->status >= 500 && error != S3_NotImplemented) {
         warn(c, message);
     }

@@ -447,29 +447,8 @@ const char *s3_policy_flaw(const struct s3_policy *policy) {
 
 /* ---- evaluation ------------------------------------------------------------------------------------------------- */
 
-/* Only the part of a pattern from its first '*' on is compared more than once. */
-static uint64_t patterns_cost(const struct s3_texts *patterns) {
-    uint64_t cost = patterns->count;
-    for (size_t i = 0; i < patterns->count; i++) {
-        cost += strlen(patterns->items[i]) - strcspn(patterns->items[i], "*");
-    }
-    return cost;
-}
-
-uint64_t s3_policy_cost_per_byte(const struct s3_policy *policy) {
-    uint64_t cost = 0;
-    for (size_t i = 0; i < policy->count; i++) {
-        const struct policy_statement *statement = &policy->statements[i];
-        cost += patterns_cost(&statement->resources);
-        for (size_t k = 0; k < statement->condition_count; k++) {
-            cost += patterns_cost(&statement->conditions[k].values);
-        }
-    }
-    return cost;
-}
-
 static bool statement_applies(const struct policy_statement *statement, const struct s3_attempt *attempt,
-                              const char *resource) {
+                              const char *resource, uint64_t *steps_left) {
     const char *user = attempt->request->caller ? attempt->request->caller->name : NULL;
     bool names_user = statement->everyone, names_resource = false;
     for (size_t i = 0; user && !names_user && i < statement->users.count; i++) {
@@ -483,7 +462,8 @@ static bool statement_applies(const struct policy_statement *statement, const st
     }
 
     for (size_t i = 0; !names_resource && i < statement->resources.count; i++) {
-        names_resource = s3_pattern_matches(statement->resources.items[i], resource, user, S3_MATCH_WILDCARDS);
+        names_resource =
+            s3_pattern_matches_within(statement->resources.items[i], resource, user, S3_MATCH_WILDCARDS, steps_left);
     }
     bool applies = names_resource != statement->not_resource;
     for (size_t i = 0; applies && i < statement->condition_count; i++) {
@@ -492,13 +472,14 @@ static bool statement_applies(const struct policy_statement *statement, const st
             /* Fail closed: a condition that cannot be checked satisfies a Deny, and never an Allow. */
             applies = statement->denies;
         } else {
-            applies = s3_condition_holds(c, attempt);
+            applies = s3_condition_holds(c, attempt, steps_left);
         }
     }
     return applies;
 }
 
-enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt) {
+enum s3_decision s3_policy_verdict_within(const struct s3_policy *policy, const struct s3_attempt *attempt,
+                                          uint64_t *steps_left) {
     char resource[SHOAL_NAME_MAX + 1];
     bool on_object = s3_action_info(attempt->action)->resource == S3_RESOURCE_OBJECT && attempt->key;
     enum s3_decision verdict = S3_UNDECIDED;
@@ -508,14 +489,19 @@ enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct 
         (void)snprintf(resource, sizeof(resource), "%s", attempt->bucket);
     }
     for (size_t i = 0; i < policy->count; i++) {
-        if (statement_applies(&policy->statements[i], attempt, resource)) {
+        if (statement_applies(&policy->statements[i], attempt, resource, steps_left)) {
             if (policy->statements[i].denies) {
                 return S3_DENIED;
             }
             verdict = S3_ALLOWED;
         }
     }
-    return verdict;
+    /* An unfinished match may have missed a Deny, or satisfied a negation. */
+    return *steps_left > 0 ? verdict : S3_DENIED;
+}
+
+enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt) {
+    return s3_policy_verdict_within(policy, attempt, &(uint64_t){UINT64_MAX});
 }
 
 enum s3_certainty s3_policy_covers_anonymous_get(const struct s3_policy *policy, enum s3_decision effect,
@@ -524,11 +510,12 @@ enum s3_certainty s3_policy_covers_anonymous_get(const struct s3_policy *policy,
     const struct s3_attempt attempt = {.request = &anonymous, .action = action};
     char resource[SHOAL_NAME_MAX + 1];
     enum s3_certainty result = S3_IN_NO_CASE;
+    uint64_t steps_left = UINT64_MAX;
     (void)snprintf(resource, sizeof(resource), "%s/%s", bucket, key);
     for (size_t i = 0; i < policy->count && result != S3_IN_ALL_CASES; i++) {
         struct policy_statement bare = policy->statements[i];
         bare.condition_count = 0;
-        if (bare.denies == (effect == S3_DENIED) && statement_applies(&bare, &attempt, resource)) {
+        if (bare.denies == (effect == S3_DENIED) && statement_applies(&bare, &attempt, resource, &steps_left)) {
             result = policy->statements[i].condition_count > 0 ? S3_IN_SOME_CASES : S3_IN_ALL_CASES;
         }
     }

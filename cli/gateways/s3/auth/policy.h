@@ -39,8 +39,9 @@ const struct s3_policy *s3_policy_parse(struct http_arena *arena, const char *bu
 /* Why the policy cannot be enforced as it is written, or NULL. A new policy with a flaw must be refused. */
 const char *s3_policy_flaw(const struct s3_policy *policy);
 enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt);
-/* Bounds the comparisons of one verdict, for each byte of the attempt's longest text. */
-uint64_t s3_policy_cost_per_byte(const struct s3_policy *policy);
+/* Also subtracts the steps of matching its patterns and conditions. It returns S3_DENIED if none are left. */
+enum s3_decision s3_policy_verdict_within(const struct s3_policy *policy, const struct s3_attempt *attempt,
+                                          uint64_t *steps_left);
 /* Whether it allows anything to callers that it identifies neither by name nor by a narrow range of addresses. */
 bool s3_policy_is_public(const struct s3_policy *policy);
 /* Whether it allows anything without a signature, if only from a narrow range of addresses. */

@@ -9,6 +9,7 @@
 
 #include "cli/gateways/http/network.h"
 #include "crypto/count_of.h"
+#include "crypto/minmax.h"
 
 #define TAGS_MAX 50
 
@@ -85,12 +86,19 @@ static bool match_one(const char **pattern, const char **text, const char *user,
 }
 
 /* Only the latest '*' is retried, which suffices and keeps the cost at the product of the two lengths. */
-bool s3_pattern_matches(const char *pattern, const char *text, const char *user, unsigned flags) {
+bool s3_pattern_matches_within(const char *pattern, const char *text, const char *user, unsigned flags,
+                               uint64_t *steps_left) {
     const char *after_star = NULL, *star_end = NULL;
     while (*pattern != '\0' || *text != '\0') {
+        if (*steps_left == 0) {
+            return false;
+        }
+        (*steps_left)--;
         if (*pattern == '*' && (flags & S3_MATCH_WILDCARDS)) {
             after_star = ++pattern;
             star_end = text;
+        } else if (after_star && *after_star == '\0') {
+            return true; /* A final '*' matches the rest. */
         } else if (!match_one(&pattern, &text, user, flags)) {
             if (!after_star || *star_end == '\0') {
                 return false;
@@ -100,6 +108,10 @@ bool s3_pattern_matches(const char *pattern, const char *text, const char *user,
         }
     }
     return true;
+}
+
+bool s3_pattern_matches(const char *pattern, const char *text, const char *user, unsigned flags) {
+    return s3_pattern_matches_within(pattern, text, user, flags, &(uint64_t){UINT64_MAX});
 }
 
 const char *s3_principal_user(struct http_arena *arena, const char *principal) {
@@ -181,12 +193,15 @@ static const struct condition_operator {
 };
 
 static bool value_matches(const struct condition_operator *test, const char *wanted, const char *actual,
-                          const char *user) {
+                          const char *user, uint64_t *steps_left) {
     struct http_network range;
     double a, b;
+    if (test->type == TEXT) {
+        return s3_pattern_matches_within(wanted, actual, user, test->flags, steps_left);
+    }
+    const uint64_t parsed_size = strlen(wanted) + strlen(actual);
+    *steps_left -= MIN(*steps_left, parsed_size);
     switch (test->type) {
-    case TEXT:
-        return s3_pattern_matches(wanted, actual, user, test->flags);
     case NUMBER:
     case DATE:
         if (!parse_quantity(test->type, actual, &a) || !parse_quantity(test->type, wanted, &b)) {
@@ -553,9 +568,10 @@ const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct h
     return NULL;
 }
 
-static bool any_value_matches(const struct s3_condition *c, const char *actual, const char *user) {
+static bool any_value_matches(const struct s3_condition *c, const char *actual, const char *user,
+                              uint64_t *steps_left) {
     for (size_t i = 0; i < c->values.count; i++) {
-        if (value_matches(c->test, c->values.items[i], actual, user)) {
+        if (value_matches(c->test, c->values.items[i], actual, user, steps_left)) {
             return true;
         }
     }
@@ -563,19 +579,19 @@ static bool any_value_matches(const struct s3_condition *c, const char *actual, 
 }
 
 /* As in IAM, a missing key satisfies a negated operator and ForAllValues, but not ForAnyValue. */
-bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt) {
+bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt, uint64_t *steps_left) {
     const char *user = attempt->request->caller ? attempt->request->caller->name : NULL, *actual[TAGS_MAX];
     struct http_arena scratch = {0};
     size_t count = actual_values(&scratch, c, attempt, actual), satisfied = 0;
     for (size_t i = 0; i < count; i++) {
-        if (any_value_matches(c, actual[i], user) != c->test->negated) {
+        if (any_value_matches(c, actual[i], user, steps_left) != c->test->negated) {
             satisfied++;
         }
     }
     http_arena_release(&scratch);
 
     if (c->test->type == PRESENCE) {
-        return any_value_matches(c, count == 0 ? "true" : "false", NULL);
+        return any_value_matches(c, count == 0 ? "true" : "false", NULL, steps_left);
     }
     if (count == 0 && c->if_exists) {
         return true;

@@ -15,6 +15,9 @@ enum s3_match_flags {
 };
 /* `user` replaces the variable ${aws:username}, which matches nothing if that is NULL. */
 bool s3_pattern_matches(const char *pattern, const char *text, const char *user, unsigned flags);
+/* Also subtracts its steps, each of which compares one character. The result is meaningless if none are left. */
+bool s3_pattern_matches_within(const char *pattern, const char *text, const char *user, unsigned flags,
+                               uint64_t *steps_left);
 /* Refuses unknown variables, and all of them unless the policy's version `has_variables`. */
 bool s3_pattern_check(const char *pattern, bool has_variables, struct s3_refusal *why);
 
@@ -35,7 +38,7 @@ bool s3_condition_init(struct s3_condition *c, struct http_arena *arena, const c
                        struct s3_texts values, struct s3_refusal *why);
 /* Sets `unenforceable` for a statement with this set of actions. Returns the reason if there are any, or NULL. */
 const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct http_arena *arena);
-bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt);
+bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt, uint64_t *steps_left);
 /* Whether only known users, or a narrow range of addresses, can satisfy it. */
 bool s3_condition_identifies(const struct s3_condition *c);
 /* Whether only known users can. */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/auth/session_policy.h"
 #include "cli/gateways/s3/objects/conditions.h"
 #include "cli/gateways/s3/xml/document.h"
 #include "cli/gateways/s3/objects/object_lock.h"
@@ -191,6 +192,10 @@ static bool admit(struct s3_request *r, struct s3_deletion *d) {
     } else {
         d->name = s3_printf(r, "%s/%s", r->bucket, d->key);
         d->spares_null = d->version_id && !may_delete(r, d, "null");
+    }
+    if (s3_session_overrun(r)) {
+        d->error = S3_AccessDenied;
+        d->message = s3_session_overrun(r);
     }
     return d->error == S3_OK;
 }
