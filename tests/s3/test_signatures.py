@@ -174,3 +174,17 @@ def test_a_form_is_limited_by_its_policy(gateway, s3, bucket, version):
     assert post(gateway, bucket, fields, content, {"x-amz-meta-unsigned": "1"}).status == 204
     stored = s3.get_object(Bucket=bucket, Key="in/cat.jpg")
     assert (stored["Body"].read(), stored["Metadata"]) == (content, {})
+
+
+def test_the_field_of_the_signature_selects_the_version_of_a_form(gateway, bucket):
+    clients = [gateway.client(signature_version=version) for version in ("s3", "s3v4")]
+    v2, v4 = (client.generate_presigned_post(bucket, "k")["fields"] for client in clients)
+    unsigned_v4 = {name: v4[name] for name in ("x-amz-algorithm", "x-amz-credential", "x-amz-date")}
+    empty_v4 = dict.fromkeys([*unsigned_v4, "x-amz-signature"], "")
+    for stray in unsigned_v4, empty_v4, {"x-amz-credential": "x"}, {"x-amz-signature": "x"}:
+        assert post(gateway, bucket, v2 | stray, b"x").status == 204, stray
+        assert post(gateway, bucket, v2 | stray | {"signature": "0"}, b"x").error == (403, "SignatureDoesNotMatch")
+        assert post(gateway, bucket, v2 | stray | {"x-amz-acl": "public-read"}, b"x").error == (403, "AccessDenied")
+    for stray in {"AWSAccessKeyId": "x"}, {"AWSAccessKeyId": "", "signature": ""}, {"signature": "x"}:
+        assert post(gateway, bucket, v4 | stray, b"x").status == 204, stray
+    assert post(gateway, bucket, {"key": "k", **unsigned_v4}, b"x").error == (400, "InvalidArgument")

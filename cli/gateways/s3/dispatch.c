@@ -64,6 +64,7 @@ static struct s3_verdict accept_form(struct s3_call *c) {
                                   .bucket = r->bucket,
                                   .fields = body->form->fields,
                                   .field_count = body->form->field_count,
+                                  .has_v2_signature = r->signature == S3_SIGV2,
                                   .time_ms = r->time_ms,
                                   .size_max = UINT64_MAX};
     struct s3_verdict verdict = S3_ACCEPT;

@@ -298,31 +298,57 @@ struct s3_verdict s3_parse_sts_credentials(struct s3_request *r, struct s3_crede
     return S3_ACCEPT;
 }
 
+/* A page with inputs for both versions of signatures sends the unused ones empty. */
+static const char *filled_field(const struct http_pair *fields, size_t count, const char *name) {
+    const char *value = http_pair_value(fields, count, name);
+    return value && value[0] != '\0' ? value : NULL;
+}
+
+/* The field of the signature selects the version, because a form may have stray fields of the other one. */
+static enum s3_signature form_version(const struct http_pair *fields, size_t count) {
+    const bool has_credential = http_pair_value(fields, count, "x-amz-credential") != NULL;
+    if (has_credential && filled_field(fields, count, "x-amz-signature")) {
+        return S3_SIGV4;
+    }
+    if (filled_field(fields, count, "signature")) {
+        return S3_SIGV2;
+    }
+    if (has_credential || http_pair_value(fields, count, "x-amz-signature")) {
+        return S3_SIGV4;
+    }
+    if (http_pair_value(fields, count, "awsaccesskeyid") || http_pair_value(fields, count, "signature")) {
+        return S3_SIGV2;
+    }
+    return S3_ANONYMOUS;
+}
+
 struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct http_pair *fields, size_t count,
                                             struct s3_credentials *out) {
-    const char *credential = http_pair_value(fields, count, "x-amz-credential");
-    const char *algorithm = http_pair_value(fields, count, "x-amz-algorithm");
+    const enum s3_signature version = form_version(fields, count);
+    const bool is_v4 = version == S3_SIGV4;
+    const char *credential = http_pair_value(fields, count, is_v4 ? "x-amz-credential" : "awsaccesskeyid");
     uint64_t signed_ms;
     *out = (struct s3_credentials){
+        .version = version,
         .place = S3_IN_FORM,
-        .access_key = http_pair_value(fields, count, "awsaccesskeyid"),
-        .signature = http_pair_value(fields, count, credential ? "x-amz-signature" : "signature"),
+        .access_key = credential,
+        .signature = http_pair_value(fields, count, is_v4 ? "x-amz-signature" : "signature"),
         .token = http_pair_value(fields, count, S3_TOKEN_HEADER),
         .date = http_pair_value(fields, count, "x-amz-date"),
         .policy = http_pair_value(fields, count, "policy"),
     };
-    if (!credential && !out->access_key && !out->signature && !http_pair_value(fields, count, "x-amz-signature")) {
+    if (version == S3_ANONYMOUS) {
         return S3_ACCEPT;
     }
 
-    out->version = credential ? S3_SIGV4 : S3_SIGV2;
-    if (!out->policy || !out->signature || (!credential && !out->access_key)) {
+    if (!out->policy || !out->signature || !credential) {
         return malformed(out, "A signed form needs a policy, a signature and an access key.");
     }
-    if (credential && (!is_v4_algorithm(algorithm) || !parse_v4_date(out->date, &signed_ms))) {
-        return malformed(out, "The form needs x-amz-algorithm=" V4_ALGORITHM " and a valid x-amz-date.");
-    }
-    if (credential) {
+    if (is_v4) {
+        if (!is_v4_algorithm(http_pair_value(fields, count, "x-amz-algorithm")) ||
+            !parse_v4_date(out->date, &signed_ms)) {
+            return malformed(out, "The form needs x-amz-algorithm=" V4_ALGORITHM " and a valid x-amz-date.");
+        }
         S3_TRY(read_scope(r, credential, out));
     }
     return check_access_key(out);

@@ -106,7 +106,15 @@ static struct s3_verdict check_condition(struct policy_walk *walk, json_t *condi
     return S3_ACCEPT;
 }
 
-static bool needs_condition(const char *name) {
+static bool is_v4_field(const char *name) {
+    return strcmp(name, "x-amz-algorithm") == 0 || strcmp(name, "x-amz-credential") == 0 ||
+           strcmp(name, "x-amz-date") == 0;
+}
+
+static bool needs_condition(const struct s3_form_check *check, const char *name) {
+    if (check->has_v2_signature && is_v4_field(name)) {
+        return false;
+    }
     return strcmp(name, "policy") != 0 && strcmp(name, "x-amz-signature") != 0 && strcmp(name, "signature") != 0 &&
            strcmp(name, "awsaccesskeyid") != 0 && !http_starts_with(name, "x-ignore-");
 }
@@ -136,7 +144,7 @@ static struct s3_verdict check_document(struct s3_form_check *check, const json_
 
     const char *extra = walk.bucket_covered ? NULL : "bucket";
     for (size_t i = 0; i < check->field_count && !extra; i++) {
-        if (!walk.covered[i] && needs_condition(check->fields[i].name)) {
+        if (!walk.covered[i] && needs_condition(check, check->fields[i].name)) {
             extra = check->fields[i].name;
         }
     }

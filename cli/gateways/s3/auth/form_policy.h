@@ -10,6 +10,7 @@ struct s3_form_check {
     const char *bucket;
     const struct http_pair *fields; /* with names in lowercase */
     size_t field_count;
+    bool has_v2_signature; /* the fields of version 4 then have no effect, and need no condition */
     uint64_t time_ms;
     uint64_t size_min, size_max; /* of the file; the policy narrows them */
 };
