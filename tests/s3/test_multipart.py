@@ -67,6 +67,25 @@ def test_an_aborted_upload_is_gone(s3, bucket):
     assert error_of(s3.list_parts, **upload.address) == (404, "NoSuchUpload")
 
 
+@pytest.mark.parametrize("kind", ["layout=flat", "layout=fs", "versioning=enabled"])
+def test_an_abort_of_a_completed_upload_succeeds_and_keeps_the_object(swarm, s3, bucket, kind):
+    bucket += "-kind"
+    swarm.shoal("bucket", "create", bucket, kind)
+    swarm.shoal("key", "allow", "main", bucket, "--owner")
+    aborted, completed = Upload(s3, bucket, "a"), Upload(s3, bucket, "a")
+    s3.abort_multipart_upload(**aborted.address)
+    completed.add(1, b"x")
+    completed.complete()
+    s3.put_object_tagging(Bucket=bucket, Key="a", Tagging={"TagSet": [{"Key": "done", "Value": "yes"}]})
+    for _ in range(2):
+        assert s3.abort_multipart_upload(**completed.address)["ResponseMetadata"]["HTTPStatusCode"] == 204
+    assert read(s3, bucket, "a") == b"x"
+    assert error_of(s3.abort_multipart_upload, **aborted.address) == (404, "NoSuchUpload")
+    assert error_of(s3.abort_multipart_upload, **{**completed.address, "Key": "b"}) == (404, "NoSuchUpload")
+    s3.delete_object(Bucket=bucket, Key="a")
+    assert error_of(s3.abort_multipart_upload, **completed.address) == (404, "NoSuchUpload")
+
+
 def test_an_upload_is_listed_at_once_by_its_prefix_among_many(s3, bucket):
     keys = [f"repo/{n % 6}/{n:03}/data" for n in range(60)] + ["same"] * 3
     with concurrent.futures.ThreadPoolExecutor(4) as pool:

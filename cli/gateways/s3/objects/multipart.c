@@ -161,9 +161,27 @@ void s3_create_multipart_upload(struct s3_request *r) {
     s3_await(r, shoal_upload_begin(r->shoal, r->name, &t->options), upload_begun);
 }
 
+/* Clients such as tus abort an upload before they remove its object, whether or not it was completed. */
+static void current_object_read(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct shoal_version *id = r->state;
+    const struct shoal_file *file = NULL;
+    struct s3_object object;
+    const int rc = s3_file_result(op, status, &file);
+    if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
+        s3_fail_op(r, op, rc);
+        return;
+    }
+    const bool has_object = rc == 0 && s3_object_decode(&r->arena, file, &object) == 0;
+    if (has_object && memcmp(&object.upload, id, sizeof(*id)) == 0) {
+        s3_send(r, 204);
+    } else {
+        s3_fail(r, S3_NoSuchUpload);
+    }
+}
+
 static void upload_aborted(struct s3_request *r, struct shoal_op *op, int status) {
     if (status == SHOAL_ERR_NOT_FOUND) {
-        s3_fail(r, S3_NoSuchUpload);
+        s3_await(r, shoal_head(r->shoal, r->name, NULL), current_object_read);
     } else if (status < 0) {
         s3_fail_op(r, op, status);
     } else {
@@ -172,8 +190,8 @@ static void upload_aborted(struct s3_request *r, struct shoal_op *op, int status
 }
 
 void s3_abort_multipart_upload(struct s3_request *r) {
-    struct shoal_version id;
-    if (s3_upload_id_of_request(r, &id)) {
-        s3_await(r, shoal_upload_abort(r->shoal, r->name, &id), upload_aborted);
+    struct shoal_version *id = r->state = s3_alloc(r, sizeof(*id));
+    if (s3_upload_id_of_request(r, id)) {
+        s3_await(r, shoal_upload_abort(r->shoal, r->name, id), upload_aborted);
     }
 }
