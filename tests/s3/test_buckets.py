@@ -1,14 +1,17 @@
 """Buckets, their settings and their listings."""
 
 import concurrent.futures
+import dataclasses
 import time
 import xml.etree.ElementTree as ElementTree
 from collections.abc import Callable
 from typing import Any
 
 import pytest
+import urllib3
 
-from harness import Gateway, Swarm, error_of
+import signing
+from harness import Gateway, Swarm, error_of, wait_for
 
 
 def put_all(s3, bucket, keys):
@@ -154,6 +157,59 @@ def test_cors(gateway, s3, bucket):
     assert preflight("https://w.a.test", "PUT", "x-amz-date,cookie").status == 403
     denied = gateway.raw("GET", f"/{bucket}/k", {"Origin": "https://w.a.test"}, key=None)
     assert (denied.status, denied.headers["Access-Control-Allow-Origin"]) == (403, "https://w.a.test")
+
+
+def early_errors(gateway, bucket, origin):
+    """Yields the responses to requests that fail before the gateway has loaded their bucket."""
+
+    def send(method, target, headers=None, body=b"", **options):
+        return gateway.raw(method, f"/{bucket}{target}", {"origin": origin, **(headers or {})}, body, **options)
+
+    def send_form(fields):
+        body, kind = urllib3.encode_multipart_formdata({**fields, "file": ("f", b"x")})
+        return send("POST", "", {"content-type": kind}, body, key=None)
+
+    for version in "s3", "s3v4":
+        client = gateway.client(signature_version=version)
+        url = client.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "k"}, ExpiresIn=0)
+        yield send("GET", "/k?" + url.partition("?")[2], key=None)
+        yield send_form(client.generate_presigned_post(bucket, "k", ExpiresIn=-1)["fields"])
+    yield send_form({})
+    yield send("POST", "", {"content-type": "multipart/form-data"}, key=None)
+    yield send("GET", "/k", signer=signing.Signer(gateway.key, age_s=3600))
+    yield send("GET", "/k", key=dataclasses.replace(gateway.key, secret_key="wrong"))
+    yield send("GET", "/k", key=dataclasses.replace(gateway.key, access_key="unknown"))
+    yield send("GET", "/k", {"authorization": "Bearer x"}, key=None)
+    yield send("PUT", "/k", {"x-amz-write-offset-bytes": "1"})
+    for target in "?replication", "/" + "k" * 1025, "/%FF", "/k%00", "/k?a=%00":
+        yield send("GET", target)
+
+
+def test_every_early_error_has_the_cors_headers_of_its_bucket(swarm, s3, bucket):
+    rule = {"AllowedOrigins": ["https://a.test"], "AllowedMethods": ["GET", "PUT", "POST"]}
+    s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
+    gateway = swarm.start_gateway("--cors-origin", "https://b.test")
+    wait_for("the gateway's settings", lambda: gateway.raw("GET", "/_shoal/health", key=None).status == 200)
+
+    def check(name, origin, expected):
+        for response in early_errors(gateway, name, origin):
+            assert response.status >= 400
+            assert response.headers.get_all("Access-Control-Allow-Origin") == expected, response.body
+
+    for _ in "before the gateway has cached the bucket", "afterwards":
+        check(bucket, "https://a.test", ["https://a.test"])
+        check(bucket, "https://b.test", None)
+        denied = gateway.raw("GET", f"/{bucket}/k", {"origin": "https://a.test"}, key=None)
+        assert denied.headers.get_all("Access-Control-Allow-Origin") == ["https://a.test"]
+    check("missing", "https://b.test", ["https://b.test"])
+    check("missing", "https://a.test", None)
+
+    for origin, status in ("https://b.test", 200), ("https://a.test", 404):
+        sent = {"origin": origin, "access-control-request-method": "PUT"}
+        assert gateway.raw("OPTIONS", "/missing/k", sent, key=None).status == status
+    missing = gateway.raw("PUT", "/missing/k", {"origin": "https://b.test"})
+    assert (missing.error, missing.headers["Access-Control-Allow-Origin"]) == ((404, "NoSuchBucket"), "https://b.test")
+    gateway.stop()
 
 
 def test_the_gateway_allows_its_origins_in_a_bucket_without_rules(swarm, gateway, s3, bucket):

@@ -86,7 +86,13 @@ struct s3_verdict s3_set_key(struct s3_request *r, const char *key) {
 
 static struct s3_verdict read_path(struct s3_request *r, const char *raw_path) {
     const char *path = http_url_decode(&r->arena, raw_path, strlen(raw_path), false);
-    if (!path || raw_path[0] != '/') {
+    if (raw_path[0] != '/') {
+        return S3_REJECT(InvalidURI, NULL);
+    }
+    if (!path) {
+        if (!r->virtual_host) { /* The bucket's CORS rules apply to this error too. */
+            r->bucket = http_url_decode(&r->arena, raw_path + 1, strcspn(raw_path + 1, "/"), false);
+        }
         return S3_REJECT(InvalidURI, NULL);
     }
     path++;
@@ -107,6 +113,21 @@ static struct s3_verdict read_path(struct s3_request *r, const char *raw_path) {
     return S3_ACCEPT;
 }
 
+/* `text` is empty, or begins with the question mark. */
+static struct s3_verdict read_query(struct s3_request *r, const char *text) {
+    struct http_pair *query;
+    size_t count;
+    if (text[0] == '\0') {
+        return S3_ACCEPT;
+    }
+    if (!http_parse_query(&r->arena, text + 1, QUERY_PAIRS_MAX, &query, &count)) {
+        return S3_REJECT(InvalidURI, "The query has a zero byte, or more than 128 parameters.");
+    }
+    r->query = query;
+    r->query_count = count;
+    return S3_ACCEPT;
+}
+
 /* A client of a proxy sends the whole URL (RFC 9112 §3.2.2). */
 static const char *skip_authority(const char *target) {
     if (strncasecmp(target, "http://", strlen("http://")) != 0 &&
@@ -121,19 +142,11 @@ struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request 
                                 const char **ret_raw_path) {
     const char *target = skip_authority(http->target);
     size_t path_size = strcspn(target, "?");
-    struct http_pair *query;
     if (http->head_too_large) {
         return S3_REJECT(RequestHeaderSectionTooLarge, "The request's head exceeds 32 KiB or 256 headers.");
     }
 
     read_headers(r, http);
-    if (target[path_size]) {
-        if (!http_parse_query(&r->arena, target + path_size + 1, QUERY_PAIRS_MAX, &query, &r->query_count)) {
-            return S3_REJECT(InvalidURI, "The query has a zero byte, or more than 128 parameters.");
-        }
-        r->query = query;
-    }
-
     read_host(r, hosts);
     if (r->on_website && !has_valid_port(r)) {
         return S3_REJECT(InvalidRequest, "The Host header of a website must be NAME or NAME:PORT.");
@@ -144,7 +157,8 @@ struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request 
     } else {
         *ret_raw_path = "/";
     }
-    return read_path(r, *ret_raw_path);
+    S3_TRY(read_path(r, *ret_raw_path));
+    return read_query(r, target + path_size);
 }
 
 /* ---- other sources of headers ----------------------------------------------------------------------------------- */

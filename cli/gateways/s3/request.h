@@ -72,6 +72,7 @@ struct s3_request {
     void *access;                     /* for the functions of access.h */
     struct s3_lookup *lookup;         /* for those of lookup.h */
     struct s3_visit *visit;           /* for those of website_object.h */
+    bool has_cors_headers;            /* cors.h has added those that apply */
     /* If it is set, it responds in the place of an error document. */
     void (*send_error)(struct s3_request *r, const struct s3_error_info *error);
 

@@ -4,6 +4,7 @@
 
 #include "cli/gateways/s3/auth/session_policy.h"
 #include "cli/gateways/s3/auth/sts.h"
+#include "cli/gateways/s3/buckets/cors.h"
 #include "cli/gateways/s3/call_internal.h"
 #include "cli/gateways/s3/routes.h"
 #include "cli/term/command.h"
@@ -201,6 +202,7 @@ static void fail_with(struct s3_call *c, enum s3_error error, const char *messag
         http_abort(c->http);
         return;
     }
+    s3_cors_add_to_error(r);
     if (r->send_error) {
         r->send_error(r, info);
         return;

@@ -138,8 +138,12 @@ static void decide(struct s3_request *r) {
         r->key = s3_bucket_stored_key(r->settings, r->key);
         r->name = s3_printf(r, "%s/%s", r->bucket, r->key);
     }
-    if (r->settings && strcmp(r->method, "OPTIONS") != 0) {
-        (void)s3_cors_add_headers(r);
+    if (strcmp(r->method, "OPTIONS") == 0) {
+        state_of(r)->next(r); /* A preflight request needs no right, and its bucket need not exist. */
+        return;
+    }
+    if (r->bucket) {
+        (void)s3_cors_add_headers(r, r->settings);
     }
     check_access(r);
 }

@@ -144,8 +144,10 @@ void s3_preflight(struct s3_request *r) {
     if (!origin || !origin[0] || !method || !s3_cors_knows_method(method)) {
         s3_failf(r, S3_BadRequest,
                  "A preflight request needs an Origin, and a method of S3 in Access-Control-Request-Method.");
-    } else if (s3_cors_add_headers(r)) {
+    } else if (s3_cors_add_headers(r, r->settings)) {
         s3_send(r, 200);
+    } else if (!r->settings) {
+        s3_fail(r, S3_NoSuchBucket);
     } else if (!r->settings->cors) {
         s3_failf(r, S3_AccessForbidden,
                  "The bucket has no CORS rules; put some, or name this origin in the gateway's --cors-origin.");

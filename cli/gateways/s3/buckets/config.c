@@ -264,6 +264,34 @@ struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct s
     return b;
 }
 
+/* A removed bucket may have left its rows, so the row that was written last counts. */
+static const struct setting_row *latest_row(const struct s3_config *c, const char *bucket, enum s3_setting setting) {
+    const struct setting_row *latest = NULL;
+    for (const struct setting_row *row = c->rows; row; row = row->hh.next) {
+        if (row->setting == setting && strcmp(row->bucket, bucket) == 0 &&
+            (!latest || row->revision > latest->revision)) {
+            latest = row;
+        }
+    }
+    return latest;
+}
+
+struct s3_bucket *s3_config_presumed_bucket(struct s3_config *c, const char *name, enum s3_setting setting) {
+    struct cached_bucket *entry;
+    HASH_FIND_STR(c->buckets, name, entry);
+    if (entry) {
+        entry->bucket->references++;
+        return entry->bucket;
+    }
+    const struct setting_row *row = latest_row(c, name, setting);
+    if (!row) {
+        return NULL;
+    }
+    struct s3_bucket *b = s3_bucket_new(name, &(struct shoal_bucket_record){.owner = ""});
+    (void)s3_bucket_apply(b, setting, row->document, strlen(row->document), &(struct s3_refusal){0});
+    return b;
+}
+
 static unsigned hash_record(const struct s3_bucket *bucket) {
     const struct shoal_bucket_record *record = &bucket->record;
     char text[SHOAL_KEY_MAX];

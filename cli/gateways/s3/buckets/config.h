@@ -62,7 +62,10 @@ uint64_t s3_config_changes(const struct s3_config *c, const char *name);
 bool s3_config_has_setting(const struct s3_config *c, const struct shoal_bucket *found, enum s3_setting setting);
 /* Returns a reference to the bucket with the settings of its rows. */
 struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct shoal_bucket *found);
-/* Caches such a bucket. `changes` is the count from before its record was requested. */
+/* Returns a reference to a bucket with the last known state of this setting, or NULL. It needs no swarm, and may be
+ * outdated, so it must not decide on access. */
+struct s3_bucket *s3_config_presumed_bucket(struct s3_config *c, const char *name, enum s3_setting setting);
+/* Caches a bucket from s3_config_new_bucket. `changes` is the count from before its record was requested. */
 void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_t changes);
 /* Reports that the bucket has no record. */
 void s3_config_note_missing(struct s3_config *c, const char *name);

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/gateways/s3/buckets/bucket.h"
+#include "cli/gateways/s3/buckets/config.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 
@@ -162,8 +162,9 @@ static void add_list(struct s3_request *r, const char *header, const struct s3_e
     buf_release(&list);
 }
 
-bool s3_cors_add_headers(struct s3_request *r) {
-    const struct s3_element *root = r->settings->cors ? r->settings->cors : r->default_cors;
+bool s3_cors_add_headers(struct s3_request *r, const struct s3_bucket *bucket) {
+    const struct s3_element *root = bucket && bucket->cors ? bucket->cors : r->default_cors;
+    r->has_cors_headers = true;
     if (!root) {
         return false;
     }
@@ -190,4 +191,16 @@ bool s3_cors_add_headers(struct s3_request *r) {
         }
     }
     return false;
+}
+
+void s3_cors_add_to_error(struct s3_request *r) {
+    if (r->has_cors_headers || strcmp(r->method, "OPTIONS") == 0 || !s3_header(r, "origin")) {
+        return;
+    }
+    struct s3_bucket *bucket = NULL;
+    if (r->bucket) {
+        bucket = s3_config_presumed_bucket(r->config, r->bucket, S3_SETTING_CORS);
+    }
+    (void)s3_cors_add_headers(r, bucket);
+    s3_bucket_unref(bucket);
 }

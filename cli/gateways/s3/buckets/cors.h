@@ -8,8 +8,10 @@
 /* Validates a <CORSConfiguration>. */
 bool s3_cors_check(const struct s3_element *root, struct s3_refusal *why);
 /* Adds the response headers of the first rule that matches the request, and returns whether there is one. The rules are
- * those of r->settings, or else the gateway's. */
-bool s3_cors_add_headers(struct s3_request *r);
+ * those of the bucket, which may be NULL, or else the gateway's. */
+bool s3_cors_add_headers(struct s3_request *r, const struct s3_bucket *bucket);
+/* The same for a request that fails before its bucket has been loaded, so that a page can read the error. */
+void s3_cors_add_to_error(struct s3_request *r);
 /* Whether the text is "*", or SCHEME://HOST[:PORT] with at most one '*'. */
 bool s3_cors_is_origin_pattern(const char *text);
 /* Returns a configuration that allows all methods and headers to these patterns, of which there is at least one. */
