@@ -37,6 +37,10 @@ ok "promtool accepts the metrics of a healthy swarm"
 pids="$pids $!"
 wait_for 60 "a dashboard that needs a token is ready" grep -q '^ready:' "$work/closed.out"
 shoal 1 web token >"$work/shoal.token" || fail "no token"
+curl -sf --noproxy '*' -H "Authorization: Bearer $(cat "$work/shoal.token")" -o "$work/buckets" \
+    "$(sed -n 's|^ready: ||p' "$work/closed.out")/metrics/buckets" || fail "no metrics of buckets"
+promtool check metrics <"$work/buckets" || fail "promtool accepts the metrics of buckets"
+ok "promtool accepts the metrics of buckets"
 {
     echo 'global: {scrape_interval: 5s}'
     sed -n '/^scrape_configs:/,/alerts.yml/p' "$e2e/../../cli/manual/web.md" |

@@ -1,12 +1,14 @@
-"""The dashboard's view of public access agrees with the gateway."""
+"""The dashboard's view of public access agrees with the gateway, and its metrics cover many buckets."""
 
+import concurrent.futures
 import contextlib
 import http.client
 import json
+import re
 
 import pytest
 
-from harness import LIMIT_S, Process, wait_for
+from harness import LIMIT_S, Process, Swarm, wait_for
 
 KEYS = ["private", "by-acl", "open/a", "open/denied", "open/tagged"]
 
@@ -122,3 +124,21 @@ def test_a_public_access_block_stops_share_links(web, s3, filled) -> None:
         block(s3, filled, flag)
         assert (web(link)[0], web("/api/share", {"name": name})[0]) == (status, status), flag
         assert web(f"/api/public?name={name}")[1]["sharing"] is (status == 200)
+
+
+@pytest.mark.slow
+def test_a_scrape_has_at_most_1000_buckets_and_the_next_one_continues(tmp_path) -> None:
+    names = [f"{number:04}".ljust(63, "x") for number in range(1001)]
+    with Swarm(tmp_path / "swarm") as swarm:
+        gateway = swarm.start_gateway()
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            assert set(pool.map(lambda name: gateway.raw("PUT", "/" + name).status, names)) == {200}
+        process = Process(swarm.data("web"), "web", "-d", swarm.data(1), "--listen", "127.0.0.1:0")
+        swarm.gateways.append(process)
+        login = {"Authorization": "Bearer " + swarm.shoal("web", "token").strip()}
+        for query, expected, truncated in ("", names[:1000], 1), (f"?after={names[999]}", names[1000:], 0):
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", process.port, LIMIT_S)) as connection:
+                connection.request("GET", "/metrics/buckets" + query, headers=login)
+                text = connection.getresponse().read().decode()
+            assert re.findall(r'shoal_bucket_bytes\{bucket="(\w+)"', text) == expected
+            assert f"\nshoal_buckets_truncated {truncated}\n" in text

@@ -1149,6 +1149,32 @@ class Swarm(Case):
         self.assertEqual(sorted(re.findall(r'^shoal_members\{node="(\d)"\} 3$', text, re.MULTILINE)), ["1", "2", "3"])
         self.assertFalse(re.findall(r'^shoal_(?!swarm_)(?!\w+\{node=").*', text, re.MULTILINE))
 
+    def test_bucket_metrics_show_each_user_the_buckets_that_it_may_read_whole(self):
+        def samples(user, **parameters):
+            text = self.expect(200, user.send("GET /metrics/buckets", parameters)).body.decode()
+            return dict(line.split(" ") for line in text.splitlines() if not line.startswith("#"))
+
+        def names(user, **parameters):
+            return set(re.findall(r'bucket="(gauged.*?)"', " ".join(samples(user, **parameters))))
+
+        shoal("bucket", "create", "gauged", "size=900", "files=7")
+        shoal("bucket", "create", "gauged-fs", "layout=fs")
+        for name in "gauged/a", "gauged-fs/a", "gauged-part/a/b":
+            admin.ok("PUT /api/content", b"1", name=name)
+        admin.ok("PUT /api/content", b"12345", name="gauged/a")
+        found = samples(reader)
+        expected = {"objects": 1, "bytes": 5, "old_versions": 1, "old_bytes": 1, "quota_objects": 7, "quota_bytes": 900}
+        self.assertEqual({name: int(found[f'shoal_bucket_{name}{{bucket="gauged"}}']) for name in expected}, expected)
+        self.assertEqual(found["shoal_buckets_truncated"], "0")
+        self.assertNotIn('shoal_bucket_quota_bytes{bucket="gauged-fs"}', found)
+        self.assertEqual(names(reader), {"gauged", "gauged-fs", "gauged-part"})
+        self.assertEqual(names(reader, after="gauged-fs"), {"gauged-part"})
+        prefixes = "--prefix", "gauged/", "--prefix", "gauged-part/a/", "--write-prefix", "gauged-fs/"
+        tenant = web.script(*new_client("tenant", "--allow", "read", *prefixes))
+        self.assertEqual(names(tenant), {"gauged", "gauged-fs"})
+        self.assertEqual(samples(tenant)['shoal_bucket_bytes{bucket="gauged-fs"}'], "1")
+        self.assertNotIn("secret", " ".join(samples(tenant)))
+
     def test_the_alert_rules_name_real_metrics_and_results(self):
         text, rules = reader.send("GET /metrics").body.decode(), (TOP / "cli/gateways/web/alerts.yml").read_text()
         for name in re.findall(r"shoal_\w+", rules):

@@ -21,6 +21,7 @@ enum web_need {
 #define WEB_ROUTES(X) \
     X(GET, "/healthz", NOTHING, health, "") \
     X(GET, "/metrics", METRICS, metrics, "") \
+    X(GET, "/metrics/buckets", READ, bucket_metrics, "after?") \
     X(GET, "/login", CODE, login, "code offline?") \
     X(GET, "/share", CODE, shared_file, "name version returns? code") \
     X(GET, "/", NOTHING, asset, "") \
