@@ -1,17 +1,22 @@
 """Unchanged clients. S3_FILES sets the number of files that rclone copies."""
 
 import hashlib
+import http.server
 import io
+import json
 import os
 import pathlib
+import queue
 import random
 import re
 import shutil
+import signal
 import subprocess
+import threading
 
 import pytest
 
-from harness import LIMIT_S, wait_for
+from harness import LIMIT_S, error_of, wait_for
 from policies import hashed_table_policy, table_policy
 
 pytestmark = pytest.mark.slow
@@ -194,7 +199,7 @@ def test_pyarrow_removes_a_large_directory_with_a_catalogs_credentials(gateway, 
 
 def test_the_manual_on_temporary_credentials(gateway, s3, tmp_path, monkeypatch):
     page = (HERE.parents[1] / "cli/manual/s3-temporary.md").read_text()
-    policy, script, output = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
+    policy, script, output, block = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
     s3.create_bucket(Bucket="lake")
     s3.put_object(Bucket="lake", Key="orders/1.csv")
     (tmp_path / "orders.json").write_text(policy)
@@ -202,6 +207,63 @@ def test_the_manual_on_temporary_credentials(gateway, s3, tmp_path, monkeypatch)
     printed = runner(gateway, tmp_path)("sh", "-c", script.replace("http://127.0.0.1:3900", gateway.url) + "true")
     for line in output.replace("alice", "main").splitlines():
         assert line in printed
+
+    writer = gateway.client(gateway.assume_role(Policy=policy.replace("s3:GetObject", "s3:PutO*")))
+    writer.put_object_acl(Bucket="lake", Key="orders/1.csv", ACL="public-read")
+    assert gateway.raw("GET", "/lake/orders/1.csv", key=None).status == 200
+    runner(gateway, tmp_path)("sh", "-c", f"export AWS_ENDPOINT_URL={gateway.url}\n{block}")
+    assert gateway.raw("GET", "/lake/orders/1.csv", key=None).status == 403
+    assert error_of(writer.put_object, Bucket="lake", Key="orders/2.csv", ACL="public-read") == (403, "AccessDenied")
+
+
+PAGE = b"""<!DOCTYPE html><script type="module">
+const results = [];
+for (const [method, url] of await (await fetch("/requests")).json()) {
+    const body = method === "PUT" ? new Uint8Array(4 << 20) : undefined;
+    results.push(await fetch(url, {method, body}).then(async r => [r.status, await r.text()], e => [0, e.name]));
+}
+await fetch("/results", {method: "POST", body: JSON.stringify(results)});
+</script>"""
+
+
+@needs("chromium")
+def test_a_page_reads_the_error_of_an_expired_url(gateway, s3, bucket, tmp_path):
+    reports = queue.Queue()
+
+    class Site(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(200)
+            self.send_header("Content-Type", "text/html")
+            self.end_headers()
+            self.wfile.write(json.dumps(requests).encode() if self.path == "/requests" else PAGE)
+
+        def do_POST(self):
+            reports.put(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+
+    def request(method, name, lifetime_s):
+        client = gateway.client(signature_version="s3v4")
+        address = {"Bucket": name, "Key": "k"}
+        return method, client.generate_presigned_url(f"{method.lower()}_object", address, lifetime_s)
+
+    requests = [request(method, bucket, lifetime_s) for method in ("PUT", "GET") for lifetime_s in (0, 3600)]
+    requests.append(request("GET", "without-rules", 0))
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Site) as site:
+        origin = f"http://127.0.0.1:{site.server_port}"
+        rule = {"AllowedOrigins": [origin], "AllowedMethods": ["GET", "PUT"]}
+        s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
+        options = "--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking"
+        options += " --disable-component-update --disable-sync --no-proxy-server"
+        options += " --no-sandbox" if os.geteuid() == 0 else ""
+        command = ["chromium", *options.split(), f"--user-data-dir={tmp_path}", origin]
+        threading.Thread(target=site.serve_forever, daemon=True).start()
+        with subprocess.Popen(command, start_new_session=True) as browser:
+            try:
+                results = reports.get(timeout=LIMIT_S)
+            finally:
+                os.killpg(browser.pid, signal.SIGKILL)
+                site.shutdown()
+    assert [status for status, _ in results] == [403, 200, 403, 200, 0]
+    assert all("Request has expired" in text for status, text in results if status == 403)
 
 
 @needs("go")

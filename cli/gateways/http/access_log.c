@@ -1,8 +1,9 @@
 /* The access log has one line for each request:
  *
- *     TIME CLIENT METHOD PATH STATUS RECEIVED SENT MILLISECONDS NOTE
+ *     TIME CLIENT METHOD PATH STATUS RECEIVED SENT MILLISECONDS WORD...
  *
- * The query is left out, because it may hold a signature. The status is 0 if the client left without a response. */
+ * The application writes the last words. The query is left out, because it may hold a signature. The status is 0 if the
+ * client left without a response. */
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -27,7 +28,7 @@ static void put_word(FILE *log, const char *text, size_t size) {
     }
 }
 
-void http_log_request(FILE *log, const struct http_request *request) {
+void http_log_request(FILE *log, struct http_request *request, const struct http_handlers *handlers) {
     struct timespec now;
     struct tm t;
     char date[32];
@@ -38,7 +39,13 @@ void http_log_request(FILE *log, const struct http_request *request) {
     put_word(log, request->method, strlen(request->method));
     put_word(log, request->target, strcspn(request->target, "?"));
     uint64_t elapsed_us = (uv_hrtime() - request->started_ns) / 1000;
-    fprintf(log, " %u %" PRIu64 " %" PRIu64 " %" PRIu64 ".%03" PRIu64 " %s\n", request->status, request->received_bytes,
-            request->sent_bytes, elapsed_us / 1000, elapsed_us % 1000, request->note ? request->note : "-");
+    fprintf(log, " %u %" PRIu64 " %" PRIu64 " %" PRIu64 ".%03" PRIu64, request->status, request->received_bytes,
+            request->sent_bytes, elapsed_us / 1000, elapsed_us % 1000);
+    if (handlers && handlers->write_log) {
+        handlers->write_log(request, log);
+    } else {
+        fputs(" -", log);
+    }
+    fputc('\n', log);
     funlockfile(log);
 }

@@ -149,7 +149,7 @@ void http_linger_expire(struct http_lingering *l, uint64_t now_ms);
 /* server.c. Returns the certificate for new connections, or NULL. */
 struct http_certificate *http_server_certificate(const struct http_server *s);
 
-/* access_log.c */
-void http_log_request(FILE *log, const struct http_request *request);
+/* access_log.c. `handlers` is NULL if the application has not seen the request. */
+void http_log_request(FILE *log, struct http_request *request, const struct http_handlers *handlers);
 
 #endif

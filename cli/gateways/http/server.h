@@ -38,9 +38,8 @@ struct http_request {
     uint64_t received_bytes, sent_bytes;
     uint64_t started_ns; /* uv_hrtime */
 
-    bool admitted;    /* set by the application for an authorized request, which a full server then never evicts */
-    void *data;       /* for the application */
-    const char *note; /* set by the application, for the end of the line in the access log; printable ASCII */
+    bool admitted; /* set by the application for an authorized request, which a full server then never evicts */
+    void *data;    /* for the application */
 };
 
 struct http_handlers {
@@ -52,6 +51,9 @@ struct http_handlers {
     /* Fills a streamed response, and returns the number of bytes. 0 waits for http_resume, and -1 aborts.
      * HTTP_STREAM_END ends a response of HTTP_SIZE_UNKNOWN. */
     ssize_t (*fill)(struct http_request *request, uint8_t *out, size_t size);
+    /* Optional. Continues the line in the access log just before `finished`: words of printable ASCII, each after a
+     * space. */
+    void (*write_log)(struct http_request *request, FILE *log);
     /* The response has been sent, or the connection has been lost. It is called once for each call of `head`. */
     void (*finished)(struct http_request *request);
 };

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "cli/gateways/http/server.h"
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/metrics.h"
 #include "cli/gateways/s3/request.h"
 #include "cli/gateways/s3/auth/signature.h"
@@ -62,6 +63,7 @@ struct s3_call {
     struct s3_detail *details;
     s3_source *source;
     enum s3_error error;
+    struct s3_log_entry log;
     size_t reserved_bytes;
     bool has_large_window;
     bool over;
@@ -81,7 +83,5 @@ void s3_call_free(struct s3_call *c);
 /* Accounts for a document that the request holds while it waits for its client. The first S3_SMALL_BODY_MAX bytes are
  * free. Returns false if all requests together would hold too much. */
 bool s3_reserve(struct s3_call *c, size_t size);
-/* Describes the request for the access log. */
-void s3_annotate(struct s3_call *c);
 
 #endif

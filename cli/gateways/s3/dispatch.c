@@ -124,6 +124,7 @@ static void request_authenticated(struct s3_call *c) {
 
 static struct s3_verdict apply_token(struct s3_request *r) {
     struct s3_refusal why;
+    s3_log_field(r, S3_LOG_SESSION, r->token->access_key);
     if (r->time_ms >= r->token->expires_ms) {
         return S3_REJECT(ExpiredToken, NULL);
     }

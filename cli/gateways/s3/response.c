@@ -18,27 +18,6 @@ struct s3_detail {
     const char *name, *text;
 };
 
-void s3_annotate(struct s3_call *c) {
-    struct s3_request *r = &c->request;
-    if (!c->service->shared->options->http.access_log) {
-        return;
-    }
-    const char *operation = "-", *bucket = "-", *access_key = "-", *code = "-";
-    if (r->route) {
-        operation = r->route->name;
-    }
-    if (r->bucket) {
-        bucket = http_url_encode(&r->arena, r->bucket, false);
-    }
-    if (c->access_key) {
-        access_key = http_url_encode(&r->arena, c->access_key, false);
-    }
-    if (c->error) {
-        code = s3_error_info(c->error)->code;
-    }
-    c->http->note = s3_printf(r, "%s %s %s %s %s", r->id, operation, bucket, access_key, code);
-}
-
 void s3_add_header(struct s3_request *r, const char *name, const char *value) {
     struct http_request *http = s3_call_of(r)->http;
     if (value && http->status == 0) {
@@ -64,7 +43,6 @@ static void respond(struct s3_call *c, unsigned status, void *bytes, size_t size
         return;
     }
     c->over = true;
-    s3_annotate(c);
     http_respond(c->http, status, bytes, size);
 }
 
@@ -86,7 +64,6 @@ void s3_send_stream(struct s3_request *r, unsigned status, uint64_t size, s3_sou
     struct s3_call *c = s3_call_of(r);
     if (!has_responded(c)) {
         c->source = source;
-        s3_annotate(c);
         http_respond_stream(c->http, status, size);
     }
 }
@@ -198,7 +175,6 @@ static void fail_with(struct s3_call *c, enum s3_error error, const char *messag
 
     if (has_responded(c)) {
         c->over = true;
-        s3_annotate(c);
         http_abort(c->http);
         return;
     }

@@ -66,7 +66,6 @@ static void begin_request(struct http_request *http, struct s3_service *service,
     r->on_website = on_website;
     service->shared->metrics.active_requests++;
     last_node_request_began(&service->last_node);
-    http->note = "- - - - -";
     s3_add_header(r, "x-amz-request-id", r->id);
     /* A balancer of TCP connections cannot move a client that keeps its connection. */
     if (gateway_is_leaving(&service->shared->stop)) {
@@ -119,6 +118,10 @@ static ssize_t response_wanted(struct http_request *http, uint8_t *out, size_t s
     return c->source(&c->request, out, size);
 }
 
+static void write_log(struct http_request *http, FILE *log) {
+    s3_log_write(&((struct s3_call *)http->data)->request, log);
+}
+
 static void request_finished(struct http_request *http) {
     struct s3_call *c = http->data;
     struct s3_metrics *metrics = &c->service->shared->metrics;
@@ -132,7 +135,8 @@ const struct http_handlers s3_api_handlers = {.head = head_arrived,
                                               .body = body_arrived,
                                               .body_end = body_ended,
                                               .fill = response_wanted,
+                                              .write_log = write_log,
                                               .finished = request_finished};
 /* A website reads no body. */
 const struct http_handlers s3_website_handlers = {
-    .head = website_head_arrived, .fill = response_wanted, .finished = request_finished};
+    .head = website_head_arrived, .fill = response_wanted, .write_log = write_log, .finished = request_finished};

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/auth/policy_condition.h"
 #include "cli/gateways/s3/auth/session_policy.h"
 #include "cli/gateways/s3/auth/token.h"
@@ -21,7 +22,8 @@
 #define DURATION_S_MAX 604800
 
 #define APPLIED_PARAMETERS "Action DurationSeconds Policy"
-/* There are no roles, and no policy can refer to the name or the tags of a session. */
+/* There are no roles, and no policy can refer to the name or the tags of a session. Only the access log has its name.
+ */
 #define IGNORED_PARAMETERS "Version RoleArn RoleSessionName ExternalId SourceIdentity Tags TransitiveTagKeys X-Amz-"
 
 struct sts_parameters {
@@ -191,6 +193,9 @@ void s3_assume_role(struct s3_request *r) {
     }
     const struct s3_token *token = s3_token_parse(&r->arena, text);
     CHECK(token);
+    s3_log_field(r, S3_LOG_SESSION, token->access_key);
+    s3_log_field(r, S3_LOG_SESSION_NAME, parameter(r, "RoleSessionName"));
+    s3_log_field(r, S3_LOG_SOURCE_IDENTITY, parameter(r, "SourceIdentity"));
 
     struct s3_xml *x = begin_result(r);
     s3_xml_open(x, "Credentials");

@@ -6,6 +6,7 @@
  * it is replaced before the removal, the key returns to begin_deletion. start_more responds after the last key. */
 #include <string.h>
 
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/auth/session_policy.h"
 #include "cli/gateways/s3/objects/conditions.h"
@@ -26,6 +27,7 @@ struct s3_deletion {
     bool spares_null; /* the policy protects the null version, which the id in a listing's marker also selects */
     unsigned attempts;
     /* The result: */
+    struct s3_effect *effect;
     enum s3_error error;
     const char *message; /* NULL: that of the error */
     bool is_marker;
@@ -83,10 +85,20 @@ static void note_failure(struct s3_request *r, struct s3_deletion *d, const stru
 
 static void begin_deletion(struct s3_request *r, struct s3_deletion *d);
 
+static struct s3_effect effect_of(const struct s3_deletion *d, int status, const struct shoal_file *file) {
+    if (status == 0) {
+        const bool adds_marker = file->is_marker && !d->version_id;
+        return (struct s3_effect){adds_marker ? S3_EFFECT_MARKED : S3_EFFECT_REMOVED, d->name, file->version};
+    }
+    const bool was_refused = s3_error_info(s3_error_of(status))->status < 500;
+    return (struct s3_effect){.kind = was_refused ? S3_EFFECT_NONE : S3_EFFECT_UNSURE, .name = d->name};
+}
+
 static void version_removed(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_deletion *d = take_slot(r->state, op);
     const struct shoal_file *file = NULL;
     int rc = s3_file_result(op, status, &file);
+    *d->effect = effect_of(d, rc, file);
     if (rc == SHOAL_ERR_PRECONDITION) {
         d->attempts++;
         if (d->attempts < ATTEMPTS_MAX) {
@@ -115,6 +127,7 @@ static void remove_version(struct s3_request *r, struct s3_deletion *d, const st
     } else if (checked) {
         o.if_version = *checked;
     }
+    *d->effect = (struct s3_effect){.kind = S3_EFFECT_UNSURE, .name = d->name};
     await_for(r, d, shoal_remove(r->shoal, d->name, &o), version_removed);
 }
 
@@ -238,7 +251,8 @@ static void respond_for_one(struct s3_request *r) {
 void s3_delete_object(struct s3_request *r) {
     struct s3_batch *b = r->state = s3_alloc(r, sizeof(*b));
     b->deletions = s3_alloc(r, sizeof(*b->deletions));
-    b->deletions[0] = (struct s3_deletion){.key = r->key,
+    b->deletions[0] = (struct s3_deletion){.effect = s3_log_deletions(r, 1),
+                                           .key = r->key,
                                            .version_id = s3_query(r, "versionId"),
                                            .etag = s3_header(r, "if-match"),
                                            .size = s3_header(r, "x-amz-if-match-size"),
@@ -307,8 +321,10 @@ void s3_delete_objects(struct s3_request *r) {
     }
 
     struct s3_deletion *d = b->deletions = s3_alloc(r, b->count * sizeof(*d));
+    struct s3_effect *effect = s3_log_deletions(r, b->count);
     for (const struct s3_element *e = first; e; e = s3_xml_next(e)) {
-        *d++ = (struct s3_deletion){.key = s3_xml_child_text(e, "Key"),
+        *d++ = (struct s3_deletion){.effect = effect++,
+                                    .key = s3_xml_child_text(e, "Key"),
                                     .version_id = optional_text(e, "VersionId"),
                                     .etag = optional_text(e, "ETag"),
                                     .size = optional_text(e, "Size"),

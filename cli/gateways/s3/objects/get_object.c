@@ -11,6 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/objects/conditions.h"
 #include "cli/gateways/s3/buckets/bucket.h"
 #include "cli/gateways/s3/buckets/lifecycle.h"
@@ -339,6 +340,7 @@ void s3_send_object(struct s3_request *r, struct s3_object *object, unsigned sta
     struct s3_get *g = parse_request(r);
     if (g) {
         g->status = status;
+        s3_log_read(r, r->name, &object->version);
         object_found(r, object);
     }
 }

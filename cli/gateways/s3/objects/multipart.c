@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/routes.h"
 #include "crypto/minmax.h"
 
@@ -13,6 +14,7 @@ bool s3_upload_id_of_request(struct s3_request *r, struct shoal_version *out) {
         s3_fail(r, S3_NoSuchUpload);
         return false;
     }
+    s3_log_field(r, S3_LOG_UPLOAD, http_lowercase(&r->arena, id, strlen(id)));
     return true;
 }
 
@@ -122,7 +124,7 @@ static void upload_begun(struct s3_request *r, struct shoal_op *op, int status) 
     const struct s3_object *o = &((const struct s3_target *)r->state)->object;
     const struct s3_summary *summary = &o->summary;
     const struct shoal_file *file = NULL;
-    char id[S3_VERSION_ID_SIZE];
+    char *id = s3_alloc(r, S3_VERSION_ID_SIZE);
     int rc = s3_file_result(op, status, &file);
     if (rc != 0) {
         s3_fail_op(r, op, rc);
@@ -136,6 +138,7 @@ static void upload_begun(struct s3_request *r, struct shoal_op *op, int status) 
     }
 
     s3_version_id_text(&file->version, true, id);
+    s3_log_field(r, S3_LOG_UPLOAD, id);
     struct s3_xml *x = s3_begin_xml(r, "InitiateMultipartUploadResult");
     s3_xml_text(x, "Bucket", r->bucket);
     s3_xml_text(x, "Key", r->key);

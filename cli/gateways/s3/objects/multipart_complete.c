@@ -105,6 +105,7 @@ static void current_object_read(struct s3_request *r, struct shoal_op *op, int s
         s3_fail(r, S3_NoSuchUpload);
     } else if (unlock_if_needed(r, &c->target)) {
         s3_cipher_mask_checksum(c->target.cipher, &object->summary);
+        c->target.is_repeated = true;
         respond(r, op);
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/xml/document.h"
 #include "cli/gateways/s3/routes.h"
@@ -133,11 +134,19 @@ void s3_get_object_legal_hold(struct s3_request *r) {
 }
 
 static void lock_stored(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct s3_object *object = r->state;
     if (status < 0) {
         s3_fail_op(r, op, status);
     } else {
+        s3_log_change(r, S3_EFFECT_CHANGED, &object->version);
         s3_send(r, 200);
     }
+}
+
+static void store_lock(struct s3_request *r, struct s3_object *object, const struct shoal_update_options *options) {
+    r->state = object;
+    s3_log_attempt(r);
+    s3_await(r, shoal_update(r->shoal, r->name, options), lock_stored);
 }
 
 /* An unknown element may ask for a protection that the gateway does not give. */
@@ -165,7 +174,7 @@ static void store_retention(struct s3_request *r, struct s3_object *object) {
         const struct shoal_update_options *options =
             SHOAL_OPTIONS(shoal_update_options, .version = object->version, .as_object = true, .retention = &lock,
                           .bypass_governance = s3_bypasses_governance(r, r->key));
-        s3_await(r, shoal_update(r->shoal, r->name, options), lock_stored);
+        store_lock(r, object, options);
     }
 }
 
@@ -182,7 +191,7 @@ static void store_legal_hold(struct s3_request *r, struct s3_object *object) {
     if (parse_hold(r, s3_xml_child_text(root, "Status"), S3_MalformedXML, &hold)) {
         const struct shoal_update_options *options =
             SHOAL_OPTIONS(shoal_update_options, .version = object->version, .as_object = true, .legal_hold = &hold);
-        s3_await(r, shoal_update(r->shoal, r->name, options), lock_stored);
+        store_lock(r, object, options);
     }
 }
 

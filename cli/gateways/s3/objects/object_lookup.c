@@ -3,6 +3,9 @@
  * starts again from the lookup if another writer came first. */
 #include "cli/gateways/s3/objects/object_lookup.h"
 
+#include <string.h>
+
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/buckets/encrypted.h"
 #include "cli/gateways/s3/objects/tags.h"
@@ -118,9 +121,15 @@ struct s3_object *s3_take_object(struct s3_request *r, const struct s3_address *
         return NULL;
     }
     struct s3_object *o = s3_decode_or_fail(r, file);
-    if (o && !s3_allows_object(r, address, address->action, o)) {
+    if (!o) {
+        return NULL;
+    }
+    if (!s3_allows_object(r, address, address->action, o)) {
         s3_fail(r, S3_AccessDenied);
         return NULL;
+    }
+    if (address->is_source || strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0) {
+        s3_log_read(r, address->name, &o->version);
     }
     return o;
 }
@@ -161,6 +170,7 @@ static void change_stored(struct s3_request *r, struct shoal_op *op, int status)
     } else if (status < 0) {
         s3_fail_op(r, op, status);
     } else {
+        s3_log_change(r, S3_EFFECT_CHANGED, &c->object->version);
         s3_add_version_header(r, "x-amz-version-id", r->settings, &c->object->version, c->object->is_versioned);
         s3_send(r, c->status);
     }
@@ -180,6 +190,7 @@ static void apply_change(struct s3_request *r, struct s3_object *object) {
         return;
     }
     c->object = object;
+    s3_log_attempt(r);
     s3_await(r,
              shoal_update(r->shoal, r->name,
                           SHOAL_OPTIONS(shoal_update_options, .version = object->version, .as_object = true,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/auth/acl_request.h"
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/objects/conditions.h"
@@ -133,7 +134,11 @@ static bool encode(struct s3_request *r, struct s3_target *t, bool is_provisiona
 }
 
 bool s3_target_encode(struct s3_request *r, struct s3_target *t) {
-    return encode(r, t, t->options.part > 0);
+    const bool is_part = t->options.part > 0;
+    if (!is_part) {
+        s3_log_attempt(r);
+    }
+    return encode(r, t, is_part);
 }
 
 bool s3_target_encode_provisional(struct s3_request *r, struct s3_target *t) {
@@ -238,6 +243,9 @@ void s3_target_stored(struct s3_request *r, struct shoal_op *op) {
     s3_add_encryption_headers(r, o);
     if (t->options.part > 0) {
         return;
+    }
+    if (!t->is_repeated) {
+        s3_log_change(r, S3_EFFECT_WROTE, &o->version);
     }
     if (o->is_versioned) {
         s3_add_version_header(r, "x-amz-version-id", r->settings, &o->version, true);

@@ -13,6 +13,7 @@ struct s3_target {
     struct s3_cipher *cipher;
     struct shoal_change_options options;
     bool edits_in_place; /* a CopyObject onto its own key, other than the restore of a version */
+    bool is_repeated;    /* an earlier request has stored the object */
     /* private: */
     s3_step *next;
     unsigned attempts;
@@ -24,7 +25,8 @@ struct s3_target {
 bool s3_target_from_request(struct s3_request *r, struct s3_target *t);
 /* Authorizes the ACL and the tags of a new object. The function above includes this. */
 bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *object);
-/* Fills the options from the object, and keeps their conditions and their part. */
+/* Fills the options from the object, and keeps their conditions and their part. Call it before the write is committed:
+ * the access log then counts that as attempted. */
 bool s3_target_encode(struct s3_request *r, struct s3_target *t);
 /* The same for an object whose content is still to come. */
 bool s3_target_encode_provisional(struct s3_request *r, struct s3_target *t);

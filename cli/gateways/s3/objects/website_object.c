@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "cli/gateways/s3/access_log.h"
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/buckets/website.h"
 #include "cli/gateways/s3/head.h"
@@ -155,6 +156,7 @@ static void page_found(struct s3_request *r, struct s3_object *object) {
     }
     v->error = v->failure;
     if (location) {
+        s3_log_read(r, s3_printf(r, "%s/%s", r->bucket, v->key), &object->version);
         redirect(r, 301, location);
     } else if (object) {
         send_document(r, object, 200);
