@@ -141,10 +141,11 @@ skip() {
 # would start a server.
 unpack_program() {
     PATH=$PATH:$(realpath -m "$TOOLS/unpacked/${2%/*}")
+    flock 9
     ! command -v "${2##*/}" >/dev/null || return 0
     (cd "$work" && apt-get download -q "$1") && mkdir -p "$TOOLS/unpacked" &&
         dpkg-deb --fsys-tarfile "$work/$1"_*.deb | tar -x -C "$TOOLS/unpacked" ".$2"
-} >"$work/install" 2>&1
+} >"$work/install" 2>&1 9>"$TOOLS/unpacked.lock"
 
 # need_conda NAME=VERSION: adds the programs of a package from conda-forge to $PATH; or the test is skipped.
 need_conda() {

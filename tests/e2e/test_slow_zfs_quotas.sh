@@ -1,13 +1,20 @@
 #!/bin/sh
 # The datasets of a ZFS pool share its free space, unless quotas divide it.
 # shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2154
+unpack_zfs() {
+    for program in zfs-fuse zpool zfs; do
+        unpack_program zfs-fuse /sbin/$program || skip 'zfs-fuse is not available'
+    done
+}
+
+if [ -z "${SHOAL_TEST_ISOLATED:-}" ]; then # apt's servers are reachable only from outside the namespace.
+    (. "$(dirname "$0")/lib.sh" && unpack_zfs) || exit
+fi
 . "$(dirname "$0")/isolated.sh"
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/unequal_lib.sh"
 
-for program in zfs-fuse zpool zfs; do
-    unpack_program zfs-fuse /sbin/$program || skip 'zfs-fuse is not available'
-done
+unpack_zfs
 # Its socket and its list of pools must not be those of the machine.
 for dir in /run /var/lib/zfs; do
     mkdir -p $dir
