@@ -11,12 +11,20 @@ void shoal_set_gateway(struct shoal *s, uint64_t wait_ms) {
     pthread_mutex_unlock(&s->mutex);
 }
 
-struct shoal_op *shoal_watch_stops(struct shoal *s) {
+static struct shoal_op *watch_stops(struct shoal *s, bool is_late) {
     struct shoal_op *op = lib_begin(s, &stop_watch_family);
     if (!op) {
         return NULL;
     }
-    return lib_started(op, client_stop_watch(s->core));
+    return lib_started(op, client_stop_watch(s->core, is_late));
+}
+
+struct shoal_op *shoal_watch_stops(struct shoal *s) {
+    return watch_stops(s, false);
+}
+
+struct shoal_op *shoal_watch_stops_late(struct shoal *s) {
+    return watch_stops(s, true);
 }
 
 static int read_stranded(struct shoal_op *op, void *ret_is_stranded) {

@@ -56,6 +56,9 @@ void shoal_set_gateway(struct shoal *s, uint64_t wait_ms);
 /* Makes a stopping node serve this handle until it has another node, or until shoal_allow_stop, for up to 20 seconds.
  * The handle must keep running. The operation does not end, and its callback reports changes of shoal_is_stranded. */
 struct shoal_op *shoal_watch_stops(struct shoal *s);
+/* The same for a gateway whose requests are all short. The notice comes only when the node has finished the slow
+ * requests of its other clients, and the node then waits up to 5 seconds. */
+struct shoal_op *shoal_watch_stops_late(struct shoal *s);
 /* Whether the handle's last node has announced its stop, and none has accepted it since. A gateway then sends its users
  * elsewhere, finishes their requests, and calls shoal_allow_stop. */
 bool shoal_is_stranded(struct shoal_op *op);

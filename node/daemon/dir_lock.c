@@ -15,7 +15,7 @@
 
 #define LMDB_LOCK_PATH "meta/lock.mdb"
 #define LOCK_TEXT_MAX 32
-#define STOP_WAIT_MS (NODE_FINISH_MS + 10000) /* The node also closes its stores. */
+#define STOP_WAIT_MS (NODE_STOP_MS + 10000) /* The node also closes its stores. */
 #define STOP_POLL_MS 20
 
 bool dir_lock_take(int fd) {

@@ -75,10 +75,12 @@ struct node {
     } disks; /* results of the last disk check */
     struct timer look;
     struct {
-        struct timer timer;                 /* polls the requests, and then the leaderships */
-        uint64_t deadline_ms;               /* of the present one of these two steps */
-        uint64_t client_bytes, progress_ms; /* sent and received so far; when a request last made progress */
-        void (*may_end)(void *ctx);
+        enum service_phase phase;
+        struct timer timer;
+        uint64_t deadline_ms;         /* of the phase */
+        uint64_t progress_ms;         /* when one of its requests last made progress */
+        struct peers_call *departure; /* an OP_DEPART that awaits its response, or NULL */
+        void (*may_end)(void *ctx);   /* NULL before a signal */
         void *ctx;
     } handover;
     struct monitor monitor;
@@ -156,7 +158,8 @@ void disks_check(struct node *n);
 void disks_note_wait(struct node *n); /* only whether a write waits for free space */
 
 /* handover.c */
-void handover_init(struct node *n);
+void handover_serve_departure(struct node *n, struct peers_call *call);
+void handover_check_members(struct node *n); /* call when the member table has changed */
 
 /* periodic_check.c */
 void periodic_check_init(struct node *n);

@@ -163,6 +163,10 @@ static void on_request(void *ctx, struct peers_call *call, enum peer_op op, cons
         files_serve_rescue(n->files, call, body, size);
         return;
     }
+    if (op == OP_DEPART) {
+        handover_serve_departure(n, call);
+        return;
+    }
     if (roster_request(n->roster, call, op, body, size)) {
         return;
     }
@@ -390,6 +394,7 @@ static void on_table_changed(void *ctx) {
     struct node *n = ctx;
     boot_check_ready(n);
     periodic_check_members(n);
+    handover_check_members(n);
     chunks_review_role(n->chunks);
     if (n->remote_server) {
         remote_server_members_changed(n->remote_server);
@@ -645,7 +650,6 @@ int node_new(const struct node_params *params, struct node **ret_node) {
     corruption_init(&n->corruption, params->log);
     int rc = copy_params(n, params);
     periodic_check_init(n);
-    handover_init(n);
     if (rc == 0) {
         rc = make_parts(n);
     }

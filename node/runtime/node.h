@@ -104,10 +104,12 @@ struct node_params {
  * unusable parameters.
  */
 int node_new(const struct node_params *params, struct node **ret_node);
-#define NODE_FINISH_MS 20000
+#define NODE_FINISH_MS 20000 /* for the requests in progress, while the node still takes new ones */
+#define NODE_CLOSE_MS 5000   /* for those new ones */
+#define NODE_STOP_MS (NODE_FINISH_MS + NODE_CLOSE_MS)
 /*
  * Prepares node_stop() so that it fails no request (I24): finishes the requests in progress, and then transfers the
- * leaderships. `may_end` is called once, at most a moment after NODE_FINISH_MS, whether or not that succeeded. It is
+ * leaderships. `may_end` is called once, at most a moment after NODE_STOP_MS, whether or not that succeeded. It is
  * never called from inside this call, or after node_stop().
  */
 void node_hand_over(struct node *n, void (*may_end)(void *ctx), void *ctx);

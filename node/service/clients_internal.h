@@ -12,6 +12,7 @@ struct clients {
     size_t unused_credit;  /* granted to multiplexed requests beyond their initial credit */
     size_t small_extra;    /* reserved for small files that take no turn (credit.c) */
     uint32_t shared_slots; /* that have pages */
+    LIST_HEAD(, connection) connections;
 };
 
 /* service.c: ends the request of a channel whose body has stalled for too long. */

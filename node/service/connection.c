@@ -152,7 +152,7 @@ static int plain_receive(struct connection *c, const struct client_message *mess
     }
 
     /* A client up to release 0.6.0 takes a change without a key to another node only if it has not sent it yet. */
-    if (c->params.principal->remote && service_is_stopping(c->params.service)) {
+    if (c->params.principal->remote && service_is_closing(c->params.service)) {
         refuse_connection(c, ERR_UNREACHABLE, MULTIPLEX_STOPPING);
         return 0;
     }
@@ -220,6 +220,39 @@ void connection_drained(struct connection *c) {
     }
 }
 
+/* Returns 0 if no request of the connection has ended. */
+static uint64_t find_ended_id(const struct connection *c) {
+    for (uint64_t id = 1; id <= c->opened; id++) {
+        const struct request_stream *s;
+        HASH_FIND(hh, c->streams, &id, sizeof(id), s);
+        if (!s && id != c->opening.id) {
+            return id;
+        }
+    }
+    return 0;
+}
+
+void connections_turn_away(const struct clients *clients) {
+    const struct client_message refusal = multiplex_stop_refusal();
+    struct connection *c;
+    LIST_FOREACH(c, &clients->connections, clients_link) {
+        const uint64_t id = find_ended_id(c);
+        if (id != 0) {
+            c->is_turned_away = true;
+            (void)output_send(c, id, &refusal, NULL, 0);
+        }
+    }
+}
+
+void connections_close_turned_away(const struct clients *clients) {
+    struct connection *c;
+    LIST_FOREACH(c, &clients->connections, clients_link) {
+        if (c->is_turned_away) {
+            connection_close(c);
+        }
+    }
+}
+
 bool connection_is_idle(const struct connection *c) {
     return !c->plain.channel.request && !c->streams && c->params.transport->unsent(c->params.ctx) == 0;
 }
@@ -246,6 +279,7 @@ int connection_new(const struct connection_params *params, struct connection **r
     c->account = (struct account){.principal = &params->principal->usage, .node = &c->clients->usage};
     streams_init(c);
     LIST_INSERT_HEAD(&params->principal->connections, c, link);
+    LIST_INSERT_HEAD(&c->clients->connections, c, clients_link);
     *ret_connection = c;
     return 0;
 }
@@ -261,6 +295,7 @@ static void connection_end(struct connection *c, bool discard) {
     output_count(c, 0);
     account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, 0);
     LIST_REMOVE(c, link);
+    LIST_REMOVE(c, clients_link);
     authorizer_cancel(service_authorizer(c->params.service), &c->acts_for);
     client_reader_release(&c->reader);
     free(c);

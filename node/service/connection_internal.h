@@ -47,6 +47,11 @@ void connection_receive(struct connection *c, const uint8_t *bytes, size_t size)
 void connection_drained(struct connection *c);
 /* Stops reading and responding at once, and calls transport->close. Safe to repeat. */
 void connection_close(struct connection *c);
+/* Warns all clients that the node is closing (multiplex.h). */
+void connections_turn_away(const struct clients *clients);
+/* Closes the connections on which a stop has sent a refusal. Their clients expect the node to exit, and send some
+ * changes only on a new connection. */
+void connections_close_turned_away(const struct clients *clients);
 /* Whether it has no request in progress and no unsent response. */
 bool connection_is_idle(const struct connection *c);
 

@@ -71,13 +71,14 @@ void status_serve_peer(const struct service_params *node, struct peers_call *cal
 /* Returns NULL for a kind that is not a request. */
 const struct operation *service_operation(enum client_kind request_kind);
 struct authorizer *service_authorizer(struct service *s);
-bool service_is_stopping(const struct service *s);
+bool service_is_closing(const struct service *s);
 
 struct requests {
     TAILQ_HEAD(, service_request) list;
     uint32_t count;        /* other than watches and pins; at most SERVICE_REQUESTS_MAX */
     uint32_t attestations; /* issued so far */
-    bool is_stopping;
+    enum service_phase phase;
+    bool has_progress; /* A request that the phase awaits has received data since stop_poll_work. */
     LIST_HEAD(, service_request) stop_watches;
 };
 
@@ -86,18 +87,19 @@ struct service_request {
     const struct service_params *node; /* the node's modules */
     const struct operation *operation;
     uint64_t began_us;
-    int status;               /* of its response */
-    void *work;               /* state of the operation */
-    struct requests *all;     /* the requests in progress, including this one */
-    struct channel *channel;  /* NULL if the client is gone; responses are then dropped */
-    bool is_counted;          /* in all->count */
-    bool is_write;            /* see request_begin_write */
-    bool admits_users;        /* its client admits users by this history's keys and policies */
-    bool offered;             /* PUT: `work` is a struct offered_put */
-    bool checks_body;         /* `body` collects the body for the rights check */
-    bool may_change_space;    /* TRANSACT: the rights allow steps that write */
-    bool audits_body;         /* `body` collects it for audit_steps */
-    char pool[JOB_POOL_SIZE]; /* TRANSACT: the pool of jobs to which the space belongs, or "" */
+    int status;                    /* of its response */
+    void *work;                    /* state of the operation */
+    struct requests *all;          /* the requests in progress, including this one */
+    struct channel *channel;       /* NULL if the client is gone; responses are then dropped */
+    bool is_counted;               /* in all->count */
+    bool is_write;                 /* see request_begin_write */
+    bool admits_users;             /* its client admits users by this history's keys and policies */
+    bool offered;                  /* PUT: `work` is a struct offered_put */
+    bool checks_body;              /* `body` collects the body for the rights check */
+    bool may_change_space;         /* TRANSACT: the rights allow steps that write */
+    bool audits_body;              /* `body` collects it for audit_steps */
+    char pool[JOB_POOL_SIZE];      /* TRANSACT: the pool of jobs to which the space belongs, or "" */
+    enum service_phase awaited_in; /* the phase of a stop that waits for it */
     struct staleness staleness;
     struct buf body;
     char *audit_event; /* NULL: it is not an administrative change */
@@ -163,9 +165,12 @@ void job_requests_complete(struct buf *body);
 const char *job_requests_admit(struct service_request *r, const char *pool, struct space_bytes body);
 
 /* stop_family.c */
-void stop_announce(struct requests *all);
-bool stop_refuses(const struct requests *all, const struct channel *channel, const struct client_message *message);
-enum service_work stop_remaining_work(const struct requests *all, const struct clients *clients);
+void stop_enter(struct requests *all, enum service_phase phase);
+bool stop_refuses(const struct requests *all, const struct channel *channel, const struct operation *op,
+                  const struct client_message *message);
+enum service_phase stop_awaiting_phase(const struct service_request *r); /* for a new request */
+void stop_note_progress(const struct service_request *r);                /* A part of its body has arrived. */
+enum service_work stop_poll_work(struct requests *all, const struct clients *clients);
 
 /* outage.c: appends the known causes of a missing quorum or of missing space to the result's message. */
 void outage_explain(const struct service_request *r, struct files_result *result);

@@ -42,6 +42,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
                                   .is_counted = counts,
                                   .staleness = channel->staleness,
                                   .channel = channel};
+    r->awaited_in = stop_awaiting_phase(r);
     buf_init(&r->body, RIGHTS_BODY_MAX);
 
     TAILQ_INSERT_TAIL(&all->list, r, link);

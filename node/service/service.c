@@ -9,6 +9,7 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/service/authorizer_internal.h"
+#include "node/service/connection_internal.h"
 #include "node/service/operation_internal.h"
 #include "node/base/fs_backup.h"
 #include "node/base/s3_config.h"
@@ -107,8 +108,9 @@ static void begin(struct channel *channel, const struct operation *op, const str
     char why[CLIENT_MESSAGE_MAX] = "";
     s->params.metrics->operation_names[op->request_kind] = client_kind_name(op->request_kind);
     channel->streams = op->input != NULL;
-    if (stop_refuses(&s->requests, channel, message)) {
+    if (stop_refuses(&s->requests, channel, op, message)) {
         const struct client_message refusal = multiplex_stop_refusal();
+        channel->is_turned_away = message->kind != CLIENT_STOP_WATCH;
         channel->events->respond(channel, &refusal, NULL, 0);
         return;
     }
@@ -228,6 +230,7 @@ static int receive_body(struct channel *channel, const struct client_message *me
     if (!r) {
         return 0; /* the request has ended early */
     }
+    stop_note_progress(r);
     if (r->checks_body) {
         check_input(r, message);
     } else {
@@ -328,16 +331,21 @@ struct authorizer *service_authorizer(struct service *s) {
     return &s->authorizer;
 }
 
-void service_begin_stop(struct service *s) {
-    stop_announce(&s->requests);
+void service_enter(struct service *s, enum service_phase phase) {
+    stop_enter(&s->requests, phase);
+    if (phase == SERVICE_CLOSING) {
+        connections_turn_away(&s->clients);
+    } else if (phase == SERVICE_SERVING) {
+        connections_close_turned_away(&s->clients);
+    }
 }
 
-bool service_is_stopping(const struct service *s) {
-    return s->requests.is_stopping;
+bool service_is_closing(const struct service *s) {
+    return s->requests.phase >= SERVICE_CLOSING;
 }
 
-enum service_work service_remaining_work(const struct service *s) {
-    return stop_remaining_work(&s->requests, &s->clients);
+enum service_work service_poll_work(struct service *s) {
+    return stop_poll_work(&s->requests, &s->clients);
 }
 
 void service_stored(void *service) {

@@ -79,6 +79,8 @@ struct channel { /* embedded in its carrier */
     bool skips_stream;               /* its last request was unknown, and may have a body */
     bool crowded;                    /* it has one of the operator's connection slots */
     bool is_pin;                     /* its request is a get that stays unread (multiplex.h) */
+    bool wants_late_notice;          /* if its request is a STOP_WATCH (multiplex.h) */
+    bool is_turned_away;             /* a stop has refused its request, which was no STOP_WATCH */
     bool verifies_inline;            /* its client verifies inline files (multiplex.h) */
     bool verifies_chunks;            /* and whole chunks */
     bool trusts_checksums;           /* its client needs no digests for this node's whole copies */
@@ -140,15 +142,17 @@ int service_new(const struct service_params *params, struct service **ret_servic
 void service_free(struct service *s);
 const struct service_params *service_node(const struct service *s); /* for transports */
 void service_stored(void *service);                                 /* call when files_storing() has decreased */
-/* Begins a planned stop (node/wire/multiplex.h). */
-void service_begin_stop(struct service *s);
+/* The phases of a planned stop (node/wire/multiplex.h). A closed service still refuses, but awaits nothing. */
+enum service_phase { SERVICE_SERVING, SERVICE_FINISHING, SERVICE_CLOSING, SERVICE_CLOSED };
+/* SERVICE_SERVING calls the stop off. */
+void service_enter(struct service *s, enum service_phase phase);
 enum service_work {
     SERVICE_IDLE,
-    SERVICE_HAS_REQUESTS, /* or unsent responses */
-    SERVICE_HAS_GATEWAYS  /* A STOP_WATCH is open. */
+    SERVICE_WAITS,     /* for requests or unsent responses */
+    SERVICE_PROGRESSES /* One has received data since the last poll, or is a gateway's or a download. */
 };
-/* The work that an exit would cut short. */
-enum service_work service_remaining_work(const struct service *s);
+/* The work for which the present phase waits. */
+enum service_work service_poll_work(struct service *s);
 /* Applies the stored bandwidth limits, soon. `node` is that of service_node. */
 void service_load_bandwidth(const struct service_params *node);
 /* Responds to an OP_TELEMETRY. */

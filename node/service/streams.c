@@ -154,6 +154,7 @@ static void stream_respond(struct channel *channel, const struct client_message 
                            uint32_t count) {
     struct request_stream *s = stream_of(channel);
     struct connection *c = s->connection;
+    c->is_turned_away |= channel->is_turned_away;
     if (!s->cancelled) {
         report_age(s);
         s->responded += output_send(c, s->id, message, rows, count);
@@ -320,6 +321,7 @@ static int stream_open(struct connection *c, const struct client_message *messag
     s->channel.connection = c->plain.channel.connection;
     s->channel.crowded = c->params.crowded;
     s->channel.is_pin = multiplex_is_pin(message, open.window);
+    s->channel.wants_late_notice = open.window == MULTIPLEX_LATE_NOTICE_WINDOW;
     s->channel.verifies_inline = open.accepts_chunks;
     s->channel.verifies_chunks = open.accepts_chunks && open.window >= MULTIPLEX_CHUNKS_WINDOW;
     s->channel.trusts_checksums = open.trusts_checksums;

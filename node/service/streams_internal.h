@@ -60,6 +60,7 @@ struct shared_slots {
 struct connection {
     struct connection_params params;
     LIST_ENTRY(connection) link; /* in its principal */
+    LIST_ENTRY(connection) clients_link;
     struct clients *clients;
     struct client_reader reader;
     struct account account;
@@ -68,6 +69,7 @@ struct connection {
     size_t most;          /* as last passed to transport->read */
     bool closing;
     bool multiplexed;
+    bool is_turned_away; /* A stop has sent it a refusal, other than that of a STOP_WATCH. */
     struct client_profile client;
     struct request_stream plain;
     struct shared_slots shared;

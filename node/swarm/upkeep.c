@@ -1,7 +1,7 @@
 /*
  * The automatic changes that the root group's leader makes to the member table:
  *
- *   draining, and no configuration includes it any more   -> gone
+ *   draining, and no configuration includes it any more   -> gone, once its clients have finished
  *   unreachable for the grace period                      -> out, with a pause between failure domains
  *   stalled for the grace period, and replaceable         -> out, likewise
  *   out, and working steadily again                       -> up
@@ -63,8 +63,9 @@ struct upkeep {
 struct member_action {
     struct leader_task_item item; /* must be the first field */
     struct upkeep *upkeep;
-    enum { ACTION_POLLING, ACTION_DECIDED, ACTION_OVER } state;
-    uint32_t about; /* the subject of the census */
+    enum { ACTION_POLLING, ACTION_DEPARTING, ACTION_DECIDED, ACTION_OVER } state;
+    bool needs_departure; /* OP_DEPART and a second census precede the command. */
+    uint32_t about;       /* the subject of the census */
     bool (*judge)(struct member_action *action, const struct census_sum *sum);
     struct command command;
 };
@@ -203,6 +204,8 @@ static bool judge_drained(struct member_action *action, const struct census_sum 
 static bool check_draining(struct upkeep *u, size_t index, struct member_action *out) {
     const struct member *row = members_at(u->roster->members, index);
     *out = (struct member_action){.about = row->node, .judge = judge_drained, .command = upkeep_step(row, MEMBER_GONE)};
+    out->needs_departure = groups_has_feature(u->roster->params.groups, FEATURE_DEPARTURES) &&
+                           peers_alive(u->roster->params.peers, row->node);
     return !suspension_rests_on(u->roster, row->node);
 }
 
@@ -477,9 +480,28 @@ static int read_row(void *ctx, struct leader_task_page *page) {
 
 static void census_taken(void *ctx, const struct census_sum *sum) {
     struct member_action *action = ctx;
-    const bool approved = action->judge(action, sum);
-    action->state = approved ? ACTION_DECIDED : ACTION_OVER;
+    if (!action->judge(action, sum)) {
+        action->state = ACTION_OVER;
+    } else if (action->needs_departure) {
+        action->state = ACTION_DEPARTING;
+    } else {
+        action->state = ACTION_DECIDED;
+    }
     leader_task_resume(&action->item);
+}
+
+/* The status does not matter. A member that fails must not hold up its drain, and the command is refused if the drain
+ * was cancelled. */
+static void member_departed(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct member_action *action = ctx;
+    (void)status;
+    (void)body;
+    (void)size;
+    if (action->upkeep->roster->state == ROSTER_RUNNING) {
+        action->needs_departure = false;
+        action->state = ACTION_POLLING;
+        leader_task_resume(&action->item);
+    }
 }
 
 /*
@@ -493,6 +515,10 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     if (action->state == ACTION_POLLING) {
         leader_task_wait(item);
         census_take(u->roster, (struct member_domain){.node = action->about}, census_taken, action);
+    } else if (action->state == ACTION_DEPARTING) {
+        leader_task_wait(item);
+        peers_request(u->roster->params.peers, action->about, LANE_CONTROL, OP_DEPART, &(const struct buf){0},
+                      PEER_DEPART_MS, member_departed, action);
     }
     action->state = ACTION_OVER;
     *out = action->command;

@@ -42,8 +42,12 @@
  * `before` in the RESULT of MULTIPLEX is the swarm's active protocol version, or 0 before FEATURE_GUARDS.
  * With that feature, every node accepts `protects_sse` in a PUT, and warns of plain text in its RESULT.
  *
- * A stopping node finishes its requests, and refuses new ones before they have any effect (I24). It still renews
- * leases. It also serves a connection with an open STOP_WATCH, and waits until the client has cancelled that.
+ * A node stops in two phases (I24), and so does one at the end of its drain. A refused request has had no effect.
+ * - Finishing: it waits for the requests in progress, and takes new ones. It refuses only large uploads with a `key`.
+ * - Closing: it waits briefly for those new ones, and refuses all others but renewals and reads of the swarm's status.
+ *   It first sends each connection a refusal for a request that has ended, as a warning that older clients discard.
+ * A STOP_WATCH gets its notice in the first phase, or with MULTIPLEX_LATE_NOTICE_WINDOW in the second. The node then
+ * refuses nothing on that connection, and prolongs the phase until the client has cancelled the watch.
  *
  * With `stale`, files and buckets are read from any replica if their group has no quorum, and changes are refused. A
  * STALE_AGE then precedes the response. It belongs to the connection, like a PONG.
@@ -63,6 +67,7 @@
 #define MULTIPLEX_STOPPING "the node is stopping; retry after its restart, or use another node"
 #define MULTIPLEX_INITIAL_CREDIT ((uint64_t)40 * 1024) /* an inline file needs no round trip for credit */
 #define MULTIPLEX_PIN_WINDOW 1
+#define MULTIPLEX_LATE_NOTICE_WINDOW 1024           /* Release 0.7.0 has one phase, and ignores it. */
 #define MULTIPLEX_CHUNKS_WINDOW ((uint64_t)4 << 20) /* a client with a smaller one has no memory for whole chunks */
 #define MULTIPLEX_KEY_MAX (UINT64_MAX >> 4)
 #define MULTIPLEX_SLOTS 32

@@ -221,7 +221,10 @@ struct peer_removal_notice {
     X(REPLICA_SWAPPED, replica_request, nothing,                                                                       \
       "like REPLICA_CHUNKS, and no full copy of the arc waits to become a shard; BUSY: that is not so")                \
     X(STANCE, stance, stance, "between two histories of a swarm; the sender connects as a joiner")                     \
-    X(CHUNK_PRELOAD, bytes, nothing, "a timeout in ms (4), and digests (32) of chunks to read into the page cache")
+    X(CHUNK_PRELOAD, bytes, nothing, "a timeout in ms (4), and digests (32) of chunks to read into the page cache")    \
+    X(DEPART, nothing, nothing, "precedes the removal of a drained member, which responds when its clients are done")
+
+#define PEER_DEPART_MS 30000 /* the timeout of OP_DEPART */
 
 enum peer_op {
 #define PEER_OP_ENUM(id, request_type, response_type, about) OP_##id,

@@ -93,7 +93,8 @@
     X(LOSSES, 13, "the record of loss")                                    \
     X(PRELOADS, 13, "reading a file from several disks")                   \
     X(RIVALS, 13, "choosing between two histories")                        \
-    X(METRIC_PAGES, 14, "all metrics of other nodes")
+    X(METRIC_PAGES, 14, "all metrics of other nodes")                      \
+    X(DEPARTURES, 14, "a notice before the end of a drain")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -21,7 +21,7 @@
 #define LEADER_MS 30000
 #define CALL_MS 90000
 #define FAR_US (200 * SIM_MS)
-#define STOP_MS (NODE_FINISH_MS + 1000)
+#define STOP_MS (NODE_STOP_MS + 1000)
 
 static struct sim *sim_of(const struct sim_fixture *d) {
     return d->stage.swarm.sim;

@@ -517,7 +517,9 @@
     X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                    \
     X(drain_needs_host, "drain-needs-host",                                                                            \
       "a drain waits for a dead node, as all others share a machine with a voter")                                     \
-    X(planned_stops, "planned-stops", "I24, every node restarts in turn under the load of each kind of gateway")       \
+    X(planned_stops, "planned-stops", "I24, nodes restart in turn under gateways, slow requests and lease holders")    \
+    X(planned_drain, "planned-drain", "I24, a drain ends under the load of each kind of gateway")                      \
+    X(drain_undone, "drain-undone", "a node that has given notice of its departure stays after all")                   \
     X(stop_limits, "stop-limits", "a stop ends in time, although a client stalls or a gateway never lets go")          \
     X(put_outcome, "put-outcome", "a gateway loses the response to an upload that it cannot send again")               \
     X(handover_healthy, "handover-healthy", "the health of arcs while their leadership moves")                         \

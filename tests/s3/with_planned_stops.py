@@ -56,11 +56,11 @@ class Server(Gateway):
     """An S3 or etcd gateway that returns at the same port. `where` chooses its nodes."""
 
     def __init__(self, swarm, kind, n, where):
-        port, self.health_path, options = {
+        self.port, self.health_path, options = {
             "s3": (3900 + n, "/_shoal/health", ["--threads", 2, "--trusted-proxy", "127.0.0.1/32"]),
             "etcd": (2379 + n, "/readyz", ["--space", "etcd"]),
         }[kind]
-        self.key, self.certificate, self.host = swarm.main, None, f"127.0.0.1:{port}"
+        self.key, self.certificate, self.host = swarm.main, None, f"127.0.0.1:{self.port}"
         self.url = f"http://{self.host}"
         self.command = swarm.data(f"{kind}{n}"), kind, *where, "--listen", self.host, *options
         self.start()
@@ -71,7 +71,10 @@ class Server(Gateway):
         self.await_health(200)
 
     def await_health(self, status):
-        wait_for(f"{self.name} reports {status}", lambda: self.raw("GET", self.health_path, key=None).status == status)
+        def has_status():
+            return self.raw("GET", self.health_path, key=None).status == status
+
+        wait_for(f"{self.name} reports {status}", has_status, tolerate=ConnectionRefusedError)
 
 
 def start_proxy(stack, swarm, name, gateway):
@@ -163,12 +166,11 @@ class Load:
             worker.result()
 
 
-def start_mount(stack, swarm, where):
-    folder = pathlib.Path("mounted").absolute()
+def start_mount(stack, swarm, where, name):
+    folder = pathlib.Path(name).absolute()
     folder.mkdir()
-    swarm.shoal("bucket", "create", "mounted", "layout=fs")
     stack.callback(subprocess.run, ["fusermount3", "-uzq", folder], check=False)
-    stack.callback(nodes.Daemon(swarm.data("mount"), SHOAL, "mount", *where, "--foreground", "mounted", folder).kill)
+    stack.callback(nodes.Daemon(swarm.data(name), SHOAL, "mount", *where, "--foreground", "mounted", folder).kill)
     wait_for("the mount", folder.is_mount)
     return folder
 
@@ -199,7 +201,8 @@ def test_restarts_under_load(stack, layout):
 
     load = stack.enter_context(contextlib.closing(Load()))
     load.add("etcd", 0.1, await_etcd_commit, etcd)
-    load.add("mount", 0.2, use_mount, start_mount(stack, swarm, where[1]))
+    swarm.shoal("bucket", "create", "mounted", "layout=fs")
+    load.add("mount", 0.2, use_mount, start_mount(stack, swarm, where[1], "mount"))
     for proxy, s3 in clients.items():
         for step, pause_s in ((put_and_get, 0.2), (commit, 0.1), (upload_parts, 0.4)):
             load.add(f"{proxy}/{step.__name__}", pause_s, step, s3, "load", f"{proxy}/{step.__name__}")
@@ -257,8 +260,7 @@ def test_the_only_node_finishes_an_upload_and_later_requests_wait_for_it(stack, 
     early.sendall(gateway.head("PUT", "/only/early", {"if-none-match": "*"}, DATA) + DATA[:-1])
     swarm.nodes[1].process.terminate()
     gateway.await_health(503)
-    refused = swarm.run("put", "-", "only/refused")
-    assert refused.returncode == 5 and b"the node is stopping" in refused.stderr
+    swarm.shoal("put", "-", "only/bystander", stdin=b"text")
     early.sendall(DATA[-1:])
     assert read_response(early).status == 200
     assert swarm.nodes[1].process.wait(LIMIT_S) == 0
@@ -267,7 +269,7 @@ def test_the_only_node_finishes_an_upload_and_later_requests_wait_for_it(stack, 
     late.sendall(gateway.head("PUT", "/only/late", body=b"late") + b"late")
     swarm.start(1)
     assert read_response(late).status == 200
-    swarm.shoal("put", "--if-absent", "-", "only/refused")
+    assert gateway.raw("GET", "/only/bystander").body == b"text"
     assert gateway.raw("GET", "/only/early").body == DATA
 
 

@@ -399,8 +399,8 @@ static bool is_plain_only(const struct client_call *call) {
 static void send_request(struct client_call *call) {
     struct client_channel *channel = &call->channel;
     bool has_stream = call->has_body || call->params.streams;
-    /* If the node exited instead of refusing this change, its outcome would be unknown. */
-    if (call->params.effect == CLIENT_EFFECT_ONCE && client_conn_may_end(channel->conn)) {
+    /* If the node exited instead of refusing this change, only a key could show its outcome. */
+    if (call->params.effect == CLIENT_EFFECT_ONCE && call->key == 0 && client_conn_may_end(channel->conn)) {
         leave_stopping_node(call);
         return;
     }

@@ -239,6 +239,7 @@ static void pass_warning(const struct client_channel *channel, const struct clie
 static int queue_response(struct client_conn *conn, struct client_frame *frame) {
     struct client_channel *channel = client_conn_channel(conn, conn->receiving_id);
     enum client_kind kind = frame->message.kind;
+    conn->is_stopping |= multiplex_is_stop_refusal(&frame->message);
     if (!channel) {
         /* Responses to a cancelled request may still be on their way. */
         const bool was_cancelled = !conn->plain && conn->receiving_id != 0;
@@ -250,7 +251,6 @@ static int queue_response(struct client_conn *conn, struct client_frame *frame) 
         return ERR_PROTOCOL;
     }
 
-    conn->is_stopping |= multiplex_is_stop_refusal(&frame->message);
     pass_warning(channel, &frame->message);
     STAILQ_INSERT_TAIL(&channel->responses, frame, link);
     channel->queued += client_frame_credit(frame);

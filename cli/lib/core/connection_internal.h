@@ -57,7 +57,7 @@ struct client_conn {
     uint32_t node;
     bool plain;
     bool awaits_swarm; /* The response to SWARM_ID precedes that to MULTIPLEX. */
-    bool is_stopping;  /* Its node has refused a request for that reason. */
+    bool is_stopping;  /* Its node has sent a refusal for that reason. */
     bool is_separate;  /* as in struct client_call_params */
     uint64_t protocol; /* the node's newest socket protocol; 0 if that is before SOCKET_PROTOCOL_CHUNKS */
     void *socket;

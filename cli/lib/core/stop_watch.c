@@ -12,7 +12,7 @@ struct client_stop_watch {
     struct client_op op;
     struct client_op *call;    /* tries each node once; NULL during a pause */
     struct client_op *leaving; /* keeps the node that has announced its stop; or NULL */
-    bool is_stranded;
+    bool is_late, is_stranded;
     uint64_t pause_ms, search_at_ms;
 };
 
@@ -83,12 +83,20 @@ static void stop_watch_step(struct client_op *op) {
         return;
     }
     const struct client_message request = {.kind = CLIENT_STOP_WATCH};
-    const struct client_call_params params = {
-        .request = &request, .verb = "watch", .optional = true, .idle_timeout_ms = CLIENT_NEVER};
+    const struct client_call_params params = {.request = &request,
+                                              .window = w->is_late ? MULTIPLEX_LATE_NOTICE_WINDOW : 0,
+                                              .verb = "watch",
+                                              .optional = true,
+                                              .idle_timeout_ms = CLIENT_NEVER};
     (void)client_op_replace(op, &w->call, client_call(op->client, op, &params));
 }
 
-struct client_op *client_stop_watch(struct client *client) {
+struct client_op *client_stop_watch(struct client *client, bool is_late) {
     static const struct client_op_type type = {.step = stop_watch_step};
-    return client_op_new(client, NULL, &type, sizeof(struct client_stop_watch));
+    struct client_stop_watch *w = client_op_new(client, NULL, &type, sizeof(*w));
+    if (!w) {
+        return NULL;
+    }
+    w->is_late = is_late;
+    return &w->op;
 }

@@ -8,7 +8,8 @@
 
 #include "cli/lib/core/op.h"
 
-struct client_op *client_stop_watch(struct client *client);
+/* With `is_late`, as shoal_watch_stops_late. */
+struct client_op *client_stop_watch(struct client *client, bool is_late);
 bool client_is_stranded(const struct client_op *op);
 /* Lets the stopping node exit. */
 void client_allow_stop(struct client_op *op);
