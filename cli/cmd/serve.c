@@ -5,6 +5,7 @@
 
 #include "cli/absent/absent.h"
 #include "cli/gateways/s3/objects/master_keys.h"
+#include "cli/gateways/stop/last_node.h"
 #include "cli/serve/children.h"
 #include "cli/serve/declared.h"
 #include "cli/serve/probes.h"
@@ -72,7 +73,7 @@ static int refuse_if_absent(const char *address, const struct cli_command *comma
 
 /* The dashboard and DNS also help while there is no quorum, so they do not wait for the declared key. The S3 gateway
  * does, so that a client can use the key as soon as the port is open. The etcd gateway is ready only with a quorum, so
- * no other process waits for it. */
+ * no other process waits for it. DNS and etcd have only short requests, so they serve as long as the node does. */
 static int supervise(const struct cli_args *args, struct serve_settings *s, struct serve_declared *declared) {
     struct serve_status *status = serve_status_new();
     struct serve_probes probes = {.listen = s->probe_listen, .dir = args->dir, .status = status};
@@ -83,16 +84,19 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
     const bool dns = is_requested(s->dns_listen, &s->dns);
     const bool etcd = is_requested(s->etcd_listen, &s->etcd);
     const bool probed = is_on(s->probe_listen);
+    if (probed) {
+        CHECK(setenv(LAST_NODE_PROBED_VARIABLE, "1", 1) == 0);
+    }
     const struct serve_child children[] = {
-        {"shoal-probes", "the probe server", "probe", SERVE_HELPER, 0, probed ? run_probes : NULL, &probes},
-        {"shoal-init", "the founding of the swarm", NULL, SERVE_TASK, 1, founds ? run_command : NULL, &s->init},
-        {"shoal-node", "the node", NULL, SERVE_ESSENTIAL, 2, run_command, &s->node},
+        {"shoal-probes", "the probe server", "probe", SERVE_HELPER, 0, probed ? run_probes : NULL, &probes, false},
+        {"shoal-init", "the founding of the swarm", NULL, SERVE_TASK, 1, founds ? run_command : NULL, &s->init, false},
+        {"shoal-node", "the node", NULL, SERVE_ESSENTIAL, 2, run_command, &s->node, false},
         {"shoal-declare", "the creation of the keys and buckets", NULL, SERVE_TASK, 3, declares ? run_declared : NULL,
-         declared},
-        {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_web : NULL, s},
-        {"shoal-dns", "the DNS gateway", "dns", SERVE_HELPER, 3, dns ? run_command : NULL, &s->dns},
-        {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_s3 : NULL, s},
-        {"shoal-etcd", "the etcd gateway", "etcd", SERVE_HELPER, 4, etcd ? run_command : NULL, &s->etcd},
+         declared, false},
+        {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_web : NULL, s, false},
+        {"shoal-dns", "the DNS gateway", "dns", SERVE_HELPER, 3, dns ? run_command : NULL, &s->dns, true},
+        {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_s3 : NULL, s, false},
+        {"shoal-etcd", "the etcd gateway", "etcd", SERVE_HELPER, 4, etcd ? run_command : NULL, &s->etcd, true},
     };
     return serve_children_run(children, COUNT_OF(children), status);
 }
@@ -175,8 +179,8 @@ const struct cli_command command_serve = {
         "command prints a line that starts with 'serving:' when all processes are ready. 'check' exits with\n"
         "status 0 if /readyz succeeds, and with 1 otherwise.\n\n"
         "A gateway that exits is restarted. If the node exits, so does the command, with the node's status.\n"
-        "SIGTERM and SIGINT stop the gateways and then the node. SIGHUP reloads the certificates and the\n"
-        "key file of the S3 gateway.\n",
+        "SIGTERM and SIGINT stop the S3 gateway and the dashboard, then the node, and then etcd and DNS.\n"
+        "SIGHUP reloads the certificates and the key file of the S3 gateway.\n",
     .opens_dir = true,
     .run = serve_run,
 };

@@ -150,11 +150,15 @@ static void begin_stop(struct serve_parent *s, int exit_code) {
     notify("STOPPING=1");
 }
 
+static unsigned stop_stage(const struct serve_process *process) {
+    return process->child->stops_last ? 0 : process->child->stage;
+}
+
 /* Returns false when no child is left. */
 static bool advance_stop(struct serve_parent *s) {
     const struct serve_process *last = NULL;
     for (const struct serve_process *process = s->processes; process < s->end; process++) {
-        if (process->pid > 0) {
+        if (process->pid > 0 && (!last || stop_stage(process) > stop_stage(last))) {
             last = process;
         }
     }
@@ -163,7 +167,7 @@ static bool advance_stop(struct serve_parent *s) {
     }
 
     for (struct serve_process *process = s->processes; process < s->end; process++) {
-        if (process->pid == 0 || process->child->stage < last->child->stage) {
+        if (process->pid == 0 || stop_stage(process) < stop_stage(last)) {
             process->due_ms = NEVER;
         } else if (!process->terminated) {
             process->terminated = true;

@@ -25,6 +25,7 @@ struct serve_child {
     unsigned stage;
     int (*run)(void *ctx); /* is called in the child, and returns its exit status; NULL leaves the child out */
     void *ctx;
+    bool stops_last; /* together with stage 0 */
 };
 
 /* The parent writes this, and the children read it. */

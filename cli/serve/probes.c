@@ -9,6 +9,7 @@
 #include "cli/gateways/http/encoding.h"
 #include "cli/gateways/http/server.h"
 #include "cli/gateways/s3/auth/access_key.h"
+#include "cli/gateways/stop/last_node.h"
 #include "cli/lib/shoal_gateway.h"
 #include "cli/proc/notify.h"
 #include "cli/term/connect.h"
@@ -23,6 +24,9 @@
 struct probe_server {
     const struct serve_status *status;
     struct shoal *shoal;
+    struct shoal_op *stop_watch;
+    uv_timer_t notice;
+    bool is_node_leaving;
 };
 
 /* Probes need no login, so a response has no names, addresses or messages of the node. */
@@ -96,7 +100,7 @@ static void probe_alive(const struct probe_server *p, struct http_request *reque
 static void probe_ready(const struct probe_server *p, struct http_request *request) {
     const char *awaited = p->status->awaited;
     const char *hung = serve_status_hung(p->status);
-    if (p->status->stopping) {
+    if (p->status->stopping || p->is_node_leaving) {
         respond(request, 503, "stopping", "");
     } else if (awaited) {
         respond(request, 503, "waiting for ", awaited);
@@ -129,6 +133,29 @@ static void request_finished(struct http_request *request) {
     shoal_op_free(request->data);
 }
 
+static void notice_passed(uv_timer_t *timer) {
+    const struct probe_server *p = timer->data;
+    shoal_allow_stop(p->stop_watch);
+}
+
+/* An orchestrator learns of the end of a drain only from /readyz, so the node must stay until it has done so. */
+static void stop_watch_changed(struct shoal_op *watch, void *ctx) {
+    struct probe_server *p = ctx;
+    p->is_node_leaving = shoal_is_stranded(watch);
+    if (p->is_node_leaving) {
+        (void)uv_timer_start(&p->notice, notice_passed, p->status->stopping ? 0 : LAST_NODE_PROBED_MS, 0);
+    } else {
+        (void)uv_timer_stop(&p->notice);
+    }
+}
+
+static void watch_stops(struct probe_server *p, uv_loop_t *loop) {
+    CHECK(uv_timer_init(loop, &p->notice) == 0);
+    p->notice.data = p;
+    p->stop_watch = shoal_op_notify(shoal_watch_stops(p->shoal), stop_watch_changed, p);
+    CHECK(p->stop_watch);
+}
+
 int serve_probes_run(const struct serve_probes *probes) {
     static const struct http_handlers handlers = {.head = head_arrived, .finished = request_finished};
     struct probe_server p = {.status = probes->status};
@@ -152,6 +179,7 @@ int serve_probes_run(const struct serve_probes *probes) {
         server = http_server_open(&loop, &options, error);
     }
     if (server) {
+        watch_stops(&p, &loop);
         printf("ready: probes at http://%s\n", http_server_address(server));
         (void)fflush(stdout);
         notify("READY=1");

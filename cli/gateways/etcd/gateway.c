@@ -49,7 +49,7 @@ static void handle_stops(struct etcd_gateway *gateway) {
     const struct gateway_stop_options options = {
         .limit_ms = ETCD_TIMEOUT_MS, .drain = etcd_steer_clients, .is_idle = is_idle, .ctx = gateway};
     gateway_stop_open(&gateway->stop, &gateway->loop, &options);
-    last_node_open(&gateway->last_node, &gateway->stop, &gateway->loop, gateway->shoal);
+    last_node_open(&gateway->last_node, &gateway->stop, &gateway->loop, gateway->shoal, LAST_NODE_SHORT_REQUESTS);
     gateway->last_node.changed = etcd_steer_clients;
     gateway->last_node.ctx = gateway;
 }

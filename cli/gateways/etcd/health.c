@@ -43,6 +43,8 @@ static void set_health(struct etcd_gateway *gateway, enum etcd_health health, co
     etcd_report_health(gateway);
     if (health == ETCD_HEALTHY) {
         cli_log("etcd: space %s is available again", gateway->space);
+    } else if (health == ETCD_DISCONNECTED && gateway_is_leaving(&gateway->stop)) {
+        cli_log("etcd: space %s is unavailable: the node has stopped", gateway->space);
     } else {
         cli_error("etcd: space %s is unavailable: %s", gateway->space, cause);
     }

@@ -95,7 +95,7 @@ static bool open_loop(struct s3_gateway *g, struct shoal *handle) {
     g->shared.thread_count++;
     thread->service = (struct s3_service){
         .shared = &g->shared, .loop = &thread->loop, .shoal = handle, .config = g->shared.configs[index]};
-    last_node_open(&thread->service.last_node, &g->shared.stop, &thread->loop, handle);
+    last_node_open(&thread->service.last_node, &g->shared.stop, &thread->loop, handle, LAST_NODE_SLOW_REQUESTS);
     return true;
 }
 

@@ -1,5 +1,7 @@
 #include "cli/gateways/stop/last_node.h"
 
+#include <stdlib.h>
+
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
@@ -40,7 +42,7 @@ static void watch_changed(struct shoal_op *watch, void *ctx) {
     if (is_stranded) {
         node->gateway->stranded_count++;
         const uint64_t notice_ms = gateway_notice_ms(node->gateway);
-        (void)uv_timer_start(&node->notice, notice_passed, MAX(notice_ms, NOTICE_MIN_MS), 0);
+        (void)uv_timer_start(&node->notice, notice_passed, MAX(notice_ms, node->notice_min_ms), 0);
     } else {
         node->gateway->stranded_count--;
         node->awaited_count = 0;
@@ -51,12 +53,18 @@ static void watch_changed(struct shoal_op *watch, void *ctx) {
     }
 }
 
-void last_node_open(struct last_node *node, struct gateway_stop *gateway, uv_loop_t *loop, struct shoal *shoal) {
-    *node = (struct last_node){.gateway = gateway};
+void last_node_open(struct last_node *node, struct gateway_stop *gateway, uv_loop_t *loop, struct shoal *shoal,
+                    enum last_node_requests requests) {
+    *node = (struct last_node){.gateway = gateway, .notice_min_ms = NOTICE_MIN_MS};
     CHECK(uv_timer_init(loop, &node->notice) == 0);
     node->notice.data = node;
-    node->watch = shoal_op_notify(shoal_watch_stops(shoal), watch_changed, node);
-    CHECK(node->watch);
+    if (requests == LAST_NODE_SHORT_REQUESTS) {
+        node->watch = shoal_watch_stops_late(shoal);
+    } else {
+        node->watch = shoal_watch_stops(shoal);
+        node->notice_min_ms = getenv(LAST_NODE_PROBED_VARIABLE) ? LAST_NODE_PROBED_MS : NOTICE_MIN_MS;
+    }
+    CHECK(shoal_op_notify(node->watch, watch_changed, node));
 }
 
 void last_node_close(struct last_node *node) {

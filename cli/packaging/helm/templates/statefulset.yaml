@@ -110,7 +110,7 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: probes}
             timeoutSeconds: 5
-            periodSeconds: 5
+            periodSeconds: 2 # Three failures must fit into the 10 seconds of notice at the end of a drain.
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: peers, mountPath: /peers, readOnly: true}
