@@ -132,11 +132,13 @@ static bool is_whole(void *ctx, uint64_t id) {
 static void note_complete(struct replica *r, const struct replica_query *query) {
     const struct raft_config *config = raft_config(r->raft);
     const struct raft_replica *row = raft_config_find(config, query->target);
+    const struct raft_replica *learner = raft_config_find(config, r->move.deciding);
     if (query->index == r->move.whole_at && raft_config_joint(config)) {
         note_whole(r, query->target);
     } else if (r->move.deciding == query->target && r->move.decided_at == query->index) {
         r->move.complete = true;
-    } else if (row && row->flags == RAFT_VOTER && !raft_config_joint(config)) {
+        r->move.decided_at = r->applied; /* for confirm_complete */
+    } else if (row && row->flags == RAFT_VOTER && learner && learner->flags == RAFT_LEARNER) {
         r->move.prepared |= (uint16_t)(1u << (row - config->replicas));
     }
 }
@@ -283,7 +285,8 @@ static bool promotion_lacks_space(const struct replica *r, const struct raft_rep
     return groups_member_state(r->groups, leaving->node) == MEMBER_UP;
 }
 
-/* Returns whether the voter is known to have all chunks. If not, it is queried. */
+/* Returns whether the voter is known to have all chunks. If not, it is queried. The index is that of the previous
+ * query, because a follower under load has never applied the latest entry. */
 static bool confirm_complete(struct replica *r, const struct raft_replica *voter) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
     const struct raft_config *config = raft_config(r->raft);
@@ -294,8 +297,11 @@ static bool confirm_complete(struct replica *r, const struct raft_replica *voter
         return true;
     }
     const bool was_querying = r->move.querying;
-    send_request(r, voter->node, OP_REPLICA_CHUNKS, voter->id, r->applied);
-    r->move.requested_row += r->move.querying != was_querying;
+    send_request(r, voter->node, OP_REPLICA_CHUNKS, voter->id, r->move.decided_at);
+    if (r->move.querying && !was_querying) {
+        r->move.decided_at = r->applied;
+        r->move.requested_row++;
+    }
     return false;
 }
 
@@ -382,10 +388,10 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
         return;
     }
     const struct raft_config joint = plan_joint(r, config, learner->id, leaving ? leaving->id : 0);
-    if (!swap_can_end(r, &joint)) {
+    if (goal_has(goal, learner->node) && !domain_guard_may_enter(r, &joint)) {
         return;
     }
-    if (!goal_has(goal, learner->node) || domain_guard_may_enter(r, &joint)) {
+    if (swap_can_end(r, &joint)) {
         (void)swap_voters(r, &joint);
     }
 }
