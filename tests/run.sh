@@ -20,7 +20,7 @@
 #   coverage    the unit, port and simulated tests, and then the branch coverage of each folder of node/
 #
 # Environment: JOBS (default: the number of processors); SAMPLE_KEY and SAMPLE_ALL, see sample.sh. With STRICT=1, a
-# compiler's warning and a skip that skips.txt does not explain are failures, and a failed test is repeated once.
+# warning of the release build and a skip that skips.txt does not explain are failures, and a failed test is repeated once.
 # The last line is "N passed, N failed, N skipped". The exit status is 0 if nothing failed.
 set -u
 cd "$(dirname "$0")/.." || exit 1
@@ -191,9 +191,13 @@ run_stage() {
     case " $rotating " in
     *" $stage "*) grep -vE '^(test|port|fuzz)_' "$logs/$stage-tests.txt" | xargs -r echo "   besides unit tests:" ;;
     esac
+    repeat=${STRICT:+--repeat}
+    case $stage in
+    asan | tsan | fuzz) repeat= ;; # A finding is a fault, even if it does not recur.
+    esac
     [ "$stage" != coverage ] || find build/coverage -name '*.gcda' -delete
     steady python3 tests/run_ctest.py "$stage" "build/$preset" --jobs "$(parallel_of "$stage")" --results "$results" \
-        --excuses tests/skips.txt ${STRICT:+--strict} <"$logs/$stage-tests.txt" || record failed
+        --excuses tests/skips.txt ${STRICT:+--strict} $repeat <"$logs/$stage-tests.txt" || record failed
     [ "$stage" != coverage ] || sh tests/coverage.sh build/coverage || record failed
     totals=$(count "$stage") ||
         echo "   to repeat a test: SAMPLE_KEY=$SAMPLE_KEY ctest --test-dir build/$preset --output-on-failure -R '^NAME\$'"

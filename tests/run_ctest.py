@@ -4,8 +4,8 @@ Standard input has the names of the tests. Each result is appended to the result
 "STAGE NAME OUTCOME SECONDS". A test that has passed according to that file does not run again, so a run can be resumed.
 The output of each test is kept in STAGE/NAME.log beside that file.
 
-With --strict, a skip is a failure unless the list of excuses explains it. A failed test then runs once more, alone. If it
-passes, it is flaky, and its first output is shown.
+With --strict, a skip is a failure unless the list of excuses explains it. With --repeat, a failed test runs once more,
+alone. If it then passes, it is flaky, and its first output is shown.
 """
 
 import argparse
@@ -22,8 +22,8 @@ SHOWN_LINES_MAX = 300
 
 OUTPUT = re.compile(r"(\d+): (.*)")
 RESULT = re.compile(r" *\d+/\d+ Test +#(\d+): (\S+) \.*[ *]*(.*?) *([\d.]+) sec$")
-# The skip of a test or of a part, as scripts, pytest, Go, cmocka and unittest print it.
-SKIP = re.compile(r"(?:skip(?:ped)?:|SKIP(?:PED)?| *--- SKIP:|\[  SKIPPED \](?= \w+$)|OK(?= \(skipped=)) +(.*)")
+# The skip of a test or of a part, as scripts, this program, pytest, Go, cmocka and unittest print it.
+SKIP = re.compile(r"(?:skip(?:ped)?:|   skipped|SKIP(?:PED)?| *--- SKIP:|\[  SKIPPED \](?= \w+$)|OK(?= \(skipped=)) +(.*)")
 
 
 class Stage:
@@ -62,7 +62,7 @@ class Stage:
         for line in output:
             if line.startswith("== "):
                 print(f"   {name}: {line[3:]}")
-        reasons = [skip[1] for skip in map(SKIP.match, output) if skip]
+        reasons = sorted({skip[1] for skip in map(SKIP.match, output) if skip})
         if verdict == "Skipped" and not reasons:
             reasons = ["no reason given"]
         for reason in reasons:
@@ -110,6 +110,7 @@ def main():
     parser.add_argument("--results", type=Path, required=True)
     parser.add_argument("--excuses", type=Path, required=True)
     parser.add_argument("--strict", action="store_true")
+    parser.add_argument("--repeat", action="store_true")
     options = parser.parse_args()
     sys.stdout.reconfigure(line_buffering=True)
 
@@ -118,7 +119,7 @@ def main():
     if not names:
         sys.exit(f"the stage {options.stage} has no tests")
     failures = stage.run([name for name in names if stage.outcomes.get(name) not in ("passed", "flaky")], options.jobs)
-    if options.strict and len(failures) <= REPEATS_MAX:
+    if options.repeat and len(failures) <= REPEATS_MAX:
         failures = stage.run(failures, 1)
     for name in failures:
         stage.show_output(f"{name} has failed", name)

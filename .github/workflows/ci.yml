@@ -25,7 +25,7 @@ jobs:
     timeout-minutes: 90
     container:
       image: debian:12
-      options: --privileged --init # the tests create mounts and network namespaces
+      options: --privileged --init --volume /tmp # the tests create mounts and network namespaces, and need ext4
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 1G

@@ -22,8 +22,10 @@ add_test partial 'echo "SKIPPED [1] test_clients.py:24: rclone is not installed"
 add_test killed "kill -KILL \$PPID"
 printf '# A comment\n*/excused no cgroup\nother/uninstalled pip has failed\n*/partial restic\n' >"$work/excuses"
 
-run() { # NAMES [OPTION]
-    echo "$1" | python3 "$runner" stage "$work" --jobs 2 --results "$work/results" --excuses "$work/excuses" ${2:+"$2"} \
+run() { # NAMES [OPTION...]
+    names=$1
+    shift
+    echo "$names" | python3 "$runner" stage "$work" --jobs 2 --results "$work/results" --excuses "$work/excuses" "$@" \
         >"$work/output"
 }
 
@@ -51,7 +53,7 @@ expect "a user's run" "$(outcomes)" \
 expect "the reasons of skips" "$(grep -cE 'skipped (uninstalled: pip|a part of partial: .*rclone)' "$work/output")" 2
 
 begin
-run "$all" --strict
+run "$all" --strict --repeat
 expect "a strict run" "$(outcomes)" \
     'bad:failed excused:skipped good:passed partial:failed silent:failed uninstalled:failed unsteady:flaky'
 expect "the outputs of failures" "$(grep -cxE 'the cause|the first attempt' "$work/output")" 2
