@@ -22,7 +22,7 @@ services:
     read_only: true
     cap_drop: [ALL]
     restart: unless-stopped
-    stop_grace_period: 1m
+    stop_grace_period: 90s
 
 volumes:
   data:

@@ -21,7 +21,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   restart: unless-stopped
-  stop_grace_period: 1m
+  stop_grace_period: 90s
 
 services:
   shoal1:

@@ -53,7 +53,7 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "shoal.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 90
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
