@@ -4,8 +4,6 @@
 
 #include "crypto/minmax.h"
 
-#define HASH_PRIME 0x100000001b3 /* FNV-1a */
-
 struct labelled_voters {
     const struct member *rows[RAFT_REPLICAS_MAX];
     unsigned count;
@@ -60,22 +58,15 @@ static bool is_placed(const struct labelled_voters *goal, const struct member *r
 
 /* ---- automatic steps (I25) ---- */
 
-static uint64_t hash_bytes(uint64_t hash, const void *bytes, size_t size) {
-    for (size_t i = 0; i < size; i++) {
-        hash = (hash ^ ((const uint8_t *)bytes)[i]) * HASH_PRIME;
-    }
-    return hash;
-}
-
 /* Covers what operators, upgrades and failures change, and omits what the nodes report about their free space. */
 static uint64_t hash_settings(const struct members *table) {
     uint64_t hash = 1;
     for (size_t i = 0; i < members_count(table); i++) {
         const struct member *row = members_at(table, i);
         const uint64_t numbers[] = {row->state, row->role, row->capacity, row->replicas.epoch, row->tight_bounds};
-        hash = hash_bytes(hash, numbers, sizeof(numbers));
-        hash = hash_bytes(hash, row->host, strlen(row->host) + 1);
-        hash = hash_bytes(hash, row->zone, strlen(row->zone) + 1);
+        hash = sim_fold(hash, numbers, sizeof(numbers));
+        hash = sim_fold(hash, row->host, strlen(row->host) + 1);
+        hash = sim_fold(hash, row->zone, strlen(row->zone) + 1);
     }
     return hash;
 }
