@@ -28,6 +28,11 @@ lower_mtu() { # N
     ip -n "$net-$1" link set eth0 mtu 1400
 }
 
+# A node that has got through its join may see no broken session itself, and learns the cause from the others.
+names_mtu() { # N
+    grep -q MTU "$work/$1.log" || status_has "$1" '^degraded.*loses large messages.*MTU'
+}
+
 add_internet 2>/dev/null || skip 'network namespaces need root'
 for n in 1 2 3 4; do
     # Packets that await segmentation would pass any MTU.
@@ -41,7 +46,7 @@ launch 3 --join "$(shoal 1 invite)"
 wait_for 120 "the cause in the status" status_has 1 '^degraded.*node 3 loses large messages.*MTU'
 must_not_mislead
 ! grep 'survives the loss' "$work/status" || fail "the status counts on the new node"
-wait_for 120 "the cause in the new node's log" grep -q MTU "$work/3.log"
+wait_for 120 "the cause on the new node" names_mtu 3
 ok "a join over the link names its cause: $(head -n 1 "$work/status")"
 lower_mtu 3
 HEALTHY_LIMIT=180 await_healthy 1 3
