@@ -191,13 +191,13 @@ run_stage() {
     case " $rotating " in
     *" $stage "*) grep -vE '^(test|port|fuzz)_' "$logs/$stage-tests.txt" | xargs -r echo "   besides unit tests:" ;;
     esac
-    repeat=${STRICT:+--repeat}
+    repeat=${STRICT:-}
     case $stage in
     asan | tsan | fuzz) repeat= ;; # A finding is a fault, even if it does not recur.
     esac
     [ "$stage" != coverage ] || find build/coverage -name '*.gcda' -delete
     steady python3 tests/run_ctest.py "$stage" "build/$preset" --jobs "$(parallel_of "$stage")" --results "$results" \
-        --excuses tests/skips.txt ${STRICT:+--strict} $repeat <"$logs/$stage-tests.txt" || record failed
+        --excuses tests/skips.txt ${STRICT:+--strict} ${repeat:+--repeat} <"$logs/$stage-tests.txt" || record failed
     [ "$stage" != coverage ] || sh tests/coverage.sh build/coverage || record failed
     totals=$(count "$stage") ||
         echo "   to repeat a test: SAMPLE_KEY=$SAMPLE_KEY ctest --test-dir build/$preset --output-on-failure -R '^NAME\$'"

@@ -325,9 +325,10 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals lint_subjects
                        lint_limits lint_pointers lint_hardening lint_selftest
                        PROPERTIES LABELS lint TIMEOUT 600)
-  set_tests_properties(lint_shell lint_format PROPERTIES COST 200)
+  set_tests_properties(lint_format PROPERTIES COST 200)
   # shellcheck analyses lib.sh again for each script that sources it.
-  set_tests_properties(lint_shell PROPERTIES LABELS "lint;slow" TIMEOUT 1800)
+  add_test(NAME lint_shell_changed COMMAND sh ${tests}/lint/shell.sh ${CMAKE_CURRENT_SOURCE_DIR} changed)
+  set_tests_properties(lint_shell lint_shell_changed PROPERTIES LABELS "lint;slow" TIMEOUT 1800 COST 200)
   add_test(NAME lint_musl COMMAND sh ${tests}/lint/musl.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   set_tests_properties(lint_musl PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
   add_test(NAME lint_go COMMAND sh ${tests}/lint/go.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})

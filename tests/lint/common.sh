@@ -9,6 +9,12 @@ sources() {
     done | sort
 }
 
+# Prints the files that changed since the last release, committed or not. Fails if the history lacks that release.
+changed_since_release() {
+    read -r release _ <tests/compat/previous/release.txt
+    [ -e .git ] && git diff --name-only --diff-filter=d "$release" -- 2>/dev/null && git ls-files --others --exclude-standard
+}
+
 need() {
     command -v "$1" >/dev/null 2>&1 || { echo "lint: $1 is missing (Debian: apt-get install $1)" >&2; exit 1; }
 }

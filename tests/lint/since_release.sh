@@ -3,9 +3,8 @@
 # file that includes it. It runs at the top of the tree, and prints all C files if the history lacks that release.
 set -eu
 . "$(dirname "$0")/common.sh"
-read -r release _ <tests/compat/previous/release.txt
 
-if [ ! -e .git ] || ! git cat-file -e "$release^{commit}" 2>/dev/null; then
+if ! changed=$(changed_since_release); then
     sources | grep '\.c$'
     exit
 fi
@@ -23,7 +22,7 @@ includer_of() { # HEADER
     done
 }
 
-{ git diff --name-only --diff-filter=d "$release" && git ls-files --others --exclude-standard; } | while read -r file; do
+echo "$changed" | while read -r file; do
     case $file in
     *.c) echo "$file" ;;
     *.h) includer_of "$file" ;;
