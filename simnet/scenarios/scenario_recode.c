@@ -297,6 +297,27 @@ void scenario_recode_paused_follower(struct script *s) {
     fixture_end(r.sim_fixture);
 }
 
+/* Node 3 is the smallest, so it leaves the only arc. Its disk is not full, but full copies would not fit. */
+void scenario_recode_leaver(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
+    const struct member_settings small = {.which = SETTING_ALLOWED, .allowed = 2 * CAPACITY};
+    script_require(s, fixture_set(d, 1, 3, &small) == 0, "the capacity is set");
+    coded_set_class(d, STORAGE_CODED, 0);
+    struct coded_file file = {0};
+    for (uint32_t i = 0; i < FILES / 2; i++) {
+        file = coded_put(d);
+    }
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, 3), disk_budget_reserve(small.allowed) + 3 * MIB);
+    fixture_run_for(d, PINGS_MS);
+    script_require(s, fixture_replicas(d, 1, 2) == 0, "two replicas are accepted");
+    fixture_run_for(d, PAUSED_MS);
+    script_expect(s, !fixture_info(d, 3, CODED_GROUP).here, "decoding waits for a node that will keep no arc");
+    coded_await(&file, (struct coded_count){.copies = 2}, "with two replicas");
+    sim_disk_fill(fixture_host(d, 3), SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
 /* Replicated files double with the count. */
 void scenario_recode_replicated(struct script *s) {
     struct recoded_swarm r;

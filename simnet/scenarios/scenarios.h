@@ -660,6 +660,7 @@
     X(recode_undone, "recode-undone", "the count returns to three while 2+1 becomes 4+2")                              \
     X(recode_paused, "recode-paused", "a change of the code pauses without space, and resumes")                        \
     X(recode_paused_follower, "recode-paused-follower", "the same if only a node that leads no arc lacks the space")   \
+    X(recode_leaver, "recode-leaver", "a node that will keep no arc needs no space for decoding")                      \
     X(recode_replicated, "recode-replicated", "a higher count is refused or pauses for replicated files")              \
     X(coded_shrink_undone, "coded-shrink-undone", "the replica count rises again while a late mark holds a move")      \
     X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                 \

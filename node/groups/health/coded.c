@@ -272,6 +272,9 @@ static bool is_leaving(const struct groups *g, uint32_t group, uint32_t node) {
     if (!member || groups_places(g, group, node)) {
         return false;
     }
+    if (placement_load(g->placement, node) == 0) {
+        return true; /* No arc will need its space. */
+    }
     return member->state == MEMBER_DRAINING || member->fit.is_limited || has_unfit_voter(g, group);
 }
 
