@@ -550,15 +550,21 @@ static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out
     return out->problem[0] != '\0';
 }
 
+static bool explain_paused_recoding(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *first = facts_find(s->facts, FACT_DECODING, 0); /* All leaders see the same obstacle. */
+    if (!first || first->other == 0) {
+        return false;
+    }
+    phrase_add(out->problem, ", and recoding is paused to leave space for writes on node %" PRIu64, first->other);
+    out->advice.kind = REMEDY_ADD_CAPACITY;
+    return true;
+}
+
 static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = facts_sum(s->facts, FACT_DECODING).value;
     phrase_add(out->problem, "%" PRIu64 " coded %s to be recoded, because the number of replicas has changed", count,
                count == 1 ? "chunk waits" : "chunks wait");
-    const struct fact *first = facts_find(s->facts, FACT_DECODING, 0); /* All leaders see the same obstacle. */
-    if (first && first->other != 0) {
-        phrase_add(out->problem, ", and recoding is paused to leave space for writes on node %" PRIu64, first->other);
-        out->advice.kind = REMEDY_ADD_CAPACITY;
-    }
+    (void)explain_paused_recoding(s, out);
     return count > 0;
 }
 
@@ -619,7 +625,7 @@ static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out
     under -= explained;
     add_arcs(s, under, "is", "are", out);
     phrase_add(out->problem, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
-    if (explain_paused(s, out) || count_members(s, is_part_time_away) == 0) {
+    if (explain_paused(s, out) || explain_paused_recoding(s, out) || count_members(s, is_part_time_away) == 0) {
         return true;
     }
     phrase_add(out->problem, ", which may need a part-time node to return");
@@ -713,6 +719,7 @@ static bool reason_replicas(const struct swarm_seen *s, struct verdict_reason *o
     }
     phrase_add(out->problem, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
                s->status->u.status_reply.replicas, total - changing->value, total);
+    (void)explain_paused_recoding(s, out);
     return true;
 }
 

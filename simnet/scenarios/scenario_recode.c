@@ -268,6 +268,7 @@ static void check_pause(struct recoded_swarm *r, uint32_t replicas, uint32_t onl
         look(r);
     }
     script_expect(d->script, fixture_remedy(d, reason) == REMEDY_ADD_CAPACITY, "the status hides the pause");
+    script_expect(d->script, fixture_remedy(d, "moving") != REMEDY_AWAIT_MOVES, "the status advises waiting");
     for (uint32_t host = 1; host <= 6; host++) {
         sim_disk_fill(fixture_host(d, host), SIM_DISK_EMPTY);
     }
