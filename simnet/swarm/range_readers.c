@@ -10,6 +10,7 @@
 #include "cli/lib/core/files.h"
 #include "simnet/swarm/space_load.h"
 #include "simnet/world/content.h"
+#include "simnet/world/misreads.h"
 
 #define READERS 3
 #define READS_MAX 400 /* Of one file. */
@@ -26,13 +27,18 @@ struct range_reader {
     char name[64];
     struct buf file;
     uint64_t spot;
-    uint64_t at, end; /* The rest of the current range. */
+    uint64_t at, end;         /* The rest of the current range. */
+    uint64_t sealed_misreads; /* Their number when its get began. */
 };
 
 struct range_readers {
     struct task_group group;
     struct range_reader all[READERS];
 };
+
+static uint64_t count_sealed_misreads(const struct range_reader *r) {
+    return sim_sealed_misreads(r->task.group->pool->swarm->sim);
+}
 
 /* The seed codes and compresses the bucket of uploaders.c, whose keys must lie in folders. The other one has copies. */
 static struct client_op *put_file(struct range_reader *r, struct client *c) {
@@ -59,6 +65,7 @@ static struct client_op *get_range(struct range_reader *r, struct client *c) {
     const uint64_t before = prng_below(p, length);
     r->at = spot - MIN(spot, before);
     r->end = MIN(r->at + length, r->file.size);
+    r->sealed_misreads = count_sealed_misreads(r);
 
     const struct client_message m = {.kind = CLIENT_GET,
                                      .u.get = {.name = client_text_of(r->name), .offset = r->at, .length = length}};
@@ -79,12 +86,20 @@ static struct client_op *reader_start(struct task *t, struct client *c) {
     return client_file_request(c, NULL, &m, NULL);
 }
 
+/* A range relies on checksums (I8), so nothing can reveal wrong bytes that a disk has returned with a valid one. */
+static bool may_be_delivered(const struct range_reader *r, const uint8_t *bytes, size_t size) {
+    if (size > r->end - r->at) {
+        return false;
+    }
+    return memcmp(bytes, r->file.bytes + r->at, size) == 0 || count_sealed_misreads(r) != r->sealed_misreads;
+}
+
 static void reader_progress(struct task *t) {
     struct range_reader *r = (struct range_reader *)t;
     const uint8_t *bytes;
     size_t size;
     while (r->step == STEP_READ && client_get_read(t->op, &bytes, &size) == 0) {
-        if (size > r->end - r->at || memcmp(bytes, r->file.bytes + r->at, size) != 0) {
+        if (!may_be_delivered(r, bytes, size)) {
             task_group_fail(t->group, "a range of %s has wrong bytes after offset %" PRIu64, r->name, r->at);
             return;
         }

@@ -11,6 +11,7 @@
 #include "node/store/repair/store_report.h"
 #include "simnet/world/internal.h"
 #include "simnet/world/lmdb_file.h"
+#include "simnet/world/misreads.h"
 #include "simnet/world/stores.h"
 
 /* ---- misdirected reads ------------------------------------------------------------------------------------------- */
@@ -81,7 +82,16 @@ int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op) {
     if (m.drawn) {
         sim_record_event(h->sim, SIM_FAULT, h->number, 0, &m.requested, sizeof(m.requested));
     }
+    h->sealed_misreads += m.drawn && m.sealed && rc == 0;
     return rc;
+}
+
+uint64_t sim_sealed_misreads(struct sim *s) {
+    uint64_t count = 0;
+    for (uint32_t number = 1; number <= sim_hosts(s); number++) {
+        count += sim_host(s, number)->sealed_misreads;
+    }
+    return count;
 }
 
 void sim_disk_misread(struct sim_host *h, uint32_t millionths) {

@@ -140,6 +140,7 @@ struct sim_host {
         uint64_t at_us;
     } salvage;
     uint32_t misread_millionths; /* Probability that a chunk read is misdirected. */
+    uint64_t sealed_misreads;    /* See misreads.h. */
     uint64_t marked_record;      /* See sim_journal_mark. */
 
     /* The ports of the current boot; NULL while the host is down. */
