@@ -173,7 +173,7 @@ struct shoal_get_options {
     /* With a `window` below 4 MiB, the node verifies each chunk. This skips the file's digest then, as for a range. */
     bool hash_once;
     uint8_t padding[6];
-    /* On a local connection, the node checks its own whole copies only by their checksums, and other chunks by digest.
+    /* On a local connection, the node checks its own whole copies only by their checksums, and other chunks as usual.
      * The file's digest is skipped. This is faster, but misses bytes that changed in the node's memory. */
     bool trust_checksums;
     uint8_t padding_2[7];

@@ -37,7 +37,7 @@
  * From socket protocol 6 on, a client states its own newest `protocol`, so that the node can refuse a bucket that the
  * client would misread. It sets `as_stored` if it passes sealed files on unchanged, as a restore does. Any other sealed
  * file is stored only in a bucket with the key of its seal. With `trusts_checksums`, a GET has no CHUNK responses: the
- * node verifies its own whole copies by their checksums, and all other chunks by digest.
+ * node verifies its own whole copies by their checksums, and all other chunks as for any range.
  *
  * `before` in the RESULT of MULTIPLEX is the swarm's active protocol version, or 0 before FEATURE_GUARDS.
  * With that feature, every node accepts `protects_sse` in a PUT, and warns of plain text in its RESULT.
