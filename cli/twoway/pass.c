@@ -21,9 +21,6 @@
  * of a whole listing. */
 #define LISTED_PER_LOOKUP 16
 #define MANY_PATHS_MIN 64
-/* A hasher keeps up to this much of its file, so fewer workers run for larger files. */
-#define FILE_BUFFER_MAX ((uint64_t)16 << 20)
-#define BUFFERED_MAX (2 * FILE_BUFFER_MAX)
 
 struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks) {
     struct two_way_pass *pass = calloc(1, sizeof(*pass));
@@ -102,50 +99,31 @@ int item_fail(struct merge_item *item, int error) {
 struct item_runner {
     struct two_way_pass *pass;
     item_work *work;
-    pthread_mutex_t mutex;
-    pthread_cond_t has_space;
-    uint64_t buffered; /* bytes that the running items may need */
 };
 
-static uint64_t buffer_size(const struct merge_item *item) {
+static uint64_t bytes_in_flight(const struct merge_item *item) {
     uint64_t size = 0;
     for (enum side side = SIDE_LOCAL; side < SIDES && !step_deletes(item->step); side++) {
         size = MAX(size, item->entry[side] ? item->entry[side]->size : 0);
     }
-    return MIN(size, FILE_BUFFER_MAX);
+    return size;
 }
 
 static int run_item(void *ctx, struct pool_worker *worker, void *item) {
-    struct item_runner *runner = ctx;
-    const uint64_t size = buffer_size(item);
-    CHECK(pthread_mutex_lock(&runner->mutex) == 0);
-    while (runner->buffered + size > BUFFERED_MAX) {
-        CHECK(pthread_cond_wait(&runner->has_space, &runner->mutex) == 0);
-    }
-    runner->buffered += size;
-    CHECK(pthread_mutex_unlock(&runner->mutex) == 0);
-
-    const int exit_code = runner->work(runner->pass, worker, item);
-
-    CHECK(pthread_mutex_lock(&runner->mutex) == 0);
-    runner->buffered -= size;
-    CHECK(pthread_cond_broadcast(&runner->has_space) == 0);
-    CHECK(pthread_mutex_unlock(&runner->mutex) == 0);
-    return exit_code;
+    const struct item_runner *runner = ctx;
+    return runner->work(runner->pass, worker, item);
 }
 
 /* It fails only if the rest was not tried. */
 int pass_run_workers(struct two_way_pass *pass, item_test *takes, item_work *work) {
-    struct item_runner runner = {pass, work, PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0};
+    struct item_runner runner = {pass, work};
     transfer_start_pool(&pass->up, run_item, &runner);
     EACH_ITEM(item, pass) {
-        if (takes(item) && !pool_submit(&pass->up.pool, item)) {
+        if (takes(item) && !pool_submit_transfer(&pass->up.pool, item, bytes_in_flight(item))) {
             break;
         }
     }
     (void)pool_finish(&pass->up.pool);
-    CHECK(pthread_cond_destroy(&runner.has_space) == 0);
-    CHECK(pthread_mutex_destroy(&runner.mutex) == 0);
     return pass->up.pool.gave_up;
 }
 

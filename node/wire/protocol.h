@@ -96,7 +96,8 @@
     X(CHANGED_WAITS, 14, "waiting for a change in a folder")               \
     X(METRIC_PAGES, 14, "all metrics of other nodes")                      \
     X(DEPARTURES, 14, "a notice before the end of a drain")                \
-    X(VERDICTS, 14, "reporting a lost chunk beside its last shard")
+    X(VERDICTS, 14, "reporting a lost chunk beside its last shard")        \
+    X(CHUNK_RANGES, 14, "reading a part of a chunk from another node")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

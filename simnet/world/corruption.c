@@ -11,6 +11,7 @@
 #include "node/store/repair/store_report.h"
 #include "simnet/world/internal.h"
 #include "simnet/world/lmdb_file.h"
+#include "simnet/world/misreads.h"
 #include "simnet/world/stores.h"
 
 /* ---- misdirected reads ------------------------------------------------------------------------------------------- */
@@ -81,7 +82,16 @@ int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op) {
     if (m.drawn) {
         sim_record_event(h->sim, SIM_FAULT, h->number, 0, &m.requested, sizeof(m.requested));
     }
+    h->sealed_misreads += m.drawn && m.sealed && rc == 0;
     return rc;
+}
+
+uint64_t sim_sealed_misreads(struct sim *s) {
+    uint64_t count = 0;
+    for (uint32_t number = 1; number <= sim_hosts(s); number++) {
+        count += sim_host(s, number)->sealed_misreads;
+    }
+    return count;
 }
 
 void sim_disk_misread(struct sim_host *h, uint32_t millionths) {
@@ -366,4 +376,12 @@ bool sim_disk_rot(struct sim_host *h, const struct digest *d, uint64_t random) {
     const struct row_flip flip = {.table = TABLE_CHUNKS, .key = {keys[piece], sizes[piece]}, .bit = random / count};
     CHECK(flip_row(h, DISK_CHUNKS, &flip));
     return true;
+}
+
+bool sim_disk_rot_byte(struct sim_host *h, const struct digest *d, size_t offset) {
+    const size_t at = sizeof(uint64_t) + offset; /* The first piece begins with the length. */
+    uint8_t key[DIGEST_SIZE + 1];
+    memcpy(key, d->bytes, DIGEST_SIZE);
+    key[DIGEST_SIZE] = (uint8_t)(at / CHUNK_PIECE);
+    return sim_disk_rot_row(h, DISK_CHUNKS, TABLE_CHUNKS, (struct slice){key, sizeof(key)}, 8 * (at % CHUNK_PIECE));
 }
