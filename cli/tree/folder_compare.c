@@ -186,7 +186,7 @@ int folder_compare(struct transfer *t) {
             continue;
         }
         entry->hints.is_equal = listings_show_equal(t, entry, other);
-        if (!entry->hints.is_equal && !pool_submit(&t->pool, entry)) {
+        if (!entry->hints.is_equal && !pool_submit_transfer(&t->pool, entry, entry->size)) {
             break;
         }
     }
