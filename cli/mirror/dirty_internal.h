@@ -18,7 +18,9 @@
 #define DIRTY_RETRY_MIN_MS 1000
 #define DIRTY_RETRY_MAX_MS 30000
 
+/* Of the first three, each includes the one before it. */
 enum mark_kind {
+    MARK_MOVE,   /* a local file that has been renamed to or from this path */
     MARK_ENTRY,  /* a file, or the metadata of a directory */
     MARK_TREE,   /* also everything below it; "" is the whole tree */
     MARK_WRITING /* a file that will probably change again */
@@ -34,12 +36,14 @@ struct dirty_paths {
     struct mark_set writing, versions, fresh, running, held, missing;
     struct version_path *listed; /* the paths of each version in the source */
     size_t listed_max;
+    bool skips_listed;       /* set by the caller, to save that memory until the first version arrives */
     struct tree_path *paths; /* of the running pass */
     bool is_complete;        /* that pass includes all earlier failures */
     bool has_failed, has_postponed;
     bool retries_for_deletions; /* set by the caller while retries are cheap: due deletions then skip the backoff */
     uint64_t rescan_every_ms, backoff_ms;
     uint64_t current_ms; /* see dirty_confirm */
+    uint64_t local_ms;   /* set by the caller: the same for the directory alone, if a folder is followed too */
     uint64_t began_ms;
     uint64_t first_missing_ms, last_missing_ms; /* when passes have added to `missing` */
     uint64_t rescan_ms, retry_ms, resume_ms;    /* when a whole pass, `held` and any pass are due */
@@ -63,6 +67,8 @@ void dirty_confirm(struct dirty_paths *d, uint64_t time_ms);
 /* Returns false if no pass is due. Otherwise the batch is valid until dirty_end. */
 bool dirty_begin(struct dirty_paths *d, uint64_t now_ms, struct mark_batch *out);
 void dirty_listed(struct dirty_paths *d, const char *path, const struct shoal_version *version);
+/* Whether a program is writing the file, and the running pass has it only as a part of a tree. */
+bool dirty_is_being_written(const struct dirty_paths *d, const char *path);
 void dirty_failed(struct dirty_paths *d, const char *path);
 void dirty_postponed(struct dirty_paths *d, const char *path); /* a deletion, without `may_delete` */
 void dirty_end(struct dirty_paths *d, bool has_succeeded, uint64_t now_ms);

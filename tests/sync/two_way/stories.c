@@ -156,7 +156,34 @@ static void edit_follows_a_download(void) {
     world_settle();
 }
 
+static void edit_follows_a_put(void) {
+    begin("an edit on exFAT follows a put at once", 1, NO_WRITER, true);
+    share_files(MACHINE);
+    model_now_ns += 10 * NS_PER_SECOND;
+    for (int i = 0; i < 2; i++) {
+        story.time_ns = model_now_ns;
+        save(MACHINE, "a");
+        (void)world_run_story(QUIET);
+    }
+    world_settle();
+}
+
 /* ---- deletions ---- */
+
+static void renames_cross(void) {
+    begin("after opposite renames, each side has deleted the other's path", 1, NO_WRITER, false);
+    const uint64_t content = oracle_new_content();
+    save_as(MACHINE, "b", content, SIZE);
+    save_as(MACHINE, "c", content, SIZE);
+    share_files(MACHINE);
+    disk_side.remove("c");
+    folder_side.remove("b");
+    if (world_run_story(QUIET) != 0) {
+        model_fail("the run fails");
+    }
+    expect_stored("b");
+    world_settle();
+}
 
 static void power_fails_after_a_killed_deletion(uint64_t seed) {
     begin("the power fails after the run that follows a killed deletion", seed, FOLDER, false);
@@ -170,12 +197,15 @@ static void power_fails_after_a_killed_deletion(uint64_t seed) {
 
 static void file_returns_to_its_deleted_path(void) {
     begin("a file returns to a path that both sides have deleted", 1, NO_WRITER, false);
+    const uint64_t content = oracle_new_content();
+    save_as(MACHINE, "c", content, SIZE);
     share_files(MACHINE);
-    disk_side.rename("a", "c");
-    folder_side.remove("a");
+    remove_file(MACHINE, "c");
+    remove_file(FOLDER, "c");
     (void)world_run_story(QUIET);
-    disk_side.rename("c", "a");
+    save_as(MACHINE, "c", content, SIZE);
     world_settle();
+    expect_stored("c");
 }
 
 static void move_waits_for_its_name(void) {
@@ -187,6 +217,28 @@ static void move_waits_for_its_name(void) {
     folder_is_full = true;
     (void)world_run_story(QUIET);
     expect_stored("a");
+    world_settle();
+}
+
+/* Another machine may have renamed that file, and would then remove both. */
+static void conflict_name_is_stored(void) {
+    char name[MODEL_PATH_SIZE] = "", next[MODEL_PATH_SIZE + 2];
+    begin("the folder has the name of a conflict already", 1, NO_WRITER, false);
+    save(MACHINE, "a");
+    save(FOLDER, "a");
+    (void)world_run_story(QUIET);
+    const struct model_side *user = user_of(MACHINE);
+    for (const struct model_file *f = story.before.files; f < story.before.files + story.before.count; f++) {
+        if (strstr(f->path, ".conflict-")) {
+            memcpy(name, f->path, sizeof(name));
+        }
+    }
+    user->rename(name, "a");
+    oracle_user_changed(MACHINE, &story.before);
+    save(FOLDER, "a");
+    (void)world_run_story(QUIET);
+    (void)snprintf(next, sizeof(next), "%s-2", name);
+    expect_stored(next);
     world_settle();
 }
 
@@ -222,7 +274,10 @@ void stories_run(void) {
     at_each_call(power_fails_in_some_ways);
     edit_hides_before_a_download();
     edit_follows_a_download();
+    edit_follows_a_put();
+    renames_cross();
     file_returns_to_its_deleted_path();
     move_waits_for_its_name();
+    conflict_name_is_stored();
     directory_is_unreadable();
 }
