@@ -153,7 +153,7 @@ static void add_cause(struct fault_message *message, const char *path, uint64_t 
         add_number(message, offset);
     }
     add_text(message, ": the disk failed, or the file was truncated; restart the node: it keeps the readable data and "
-                      "fetches the rest from other nodes\n");
+                      "fetches the rest from other nodes; if it refuses to start, run 'shoal rescue --repair'\n");
 }
 
 static void on_fault(int number, siginfo_t *info, void *context) {
