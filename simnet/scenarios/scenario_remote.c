@@ -194,6 +194,43 @@ void scenario_remote_nearest(struct script *s) {
     fixture_end(d);
 }
 
+static struct client_op *await_change(struct sim_fixture *d, struct sim_driver *c) {
+    uint8_t cursor[CHANGED_CURSOR_SIZE] = {0};
+    struct client_message request = {
+        .kind = CLIENT_CHANGED, .u.ls = {.prefix = client_text_of("quiet/"), .cursor = {cursor, sizeof(cursor)}}};
+    const struct client_message *m;
+    if (client_call_next(run(d, c, &request, NULL), &m, NULL) == 0) {
+        memcpy(cursor, m->u.changed.cursor.bytes, sizeof(cursor));
+    }
+    request.u.ls.wait_ms = CHANGED_WAIT_MAX_MS;
+    return client_file_request(sim_driver_client(c), NULL, &request, NULL);
+}
+
+/* Without a PING, a client keeps its connection to a node that pauses. */
+void scenario_remote_held(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES});
+    if (s->failed) {
+        fixture_end(d);
+        return;
+    }
+    struct sim_driver *c = remote_client(d, log_in(d, "laptop", ""), 1);
+    struct client_op *held = await_change(d, c);
+    const uint64_t connections = client_connections(sim_driver_client(c));
+    fixture_pause_one(d, 1, 30000);
+    (void)fixture_run_until(d, CHANGED_WAIT_MAX_MS, has_ended, held);
+    script_expect(s, client_connections(sim_driver_client(c)) == connections, "the client has not awaited the response");
+    (void)fixture_run_until(d, 6000, has_ended, held);
+    script_expect(s, client_connections(sim_driver_client(c)) > connections, "the client stays with a silent node");
+    script_expect(s, fixture_run_until(d, 30000, has_ended, held), "the wait does not end");
+
+    c = remote_client(d, log_in(d, "desktop", ""), 2);
+    (void)fixture_run_until(d, 3000, has_ended, await_change(d, c));
+    fixture_pause_one(d, 2, 30000);
+    struct client_op *other = start(c, &(const struct client_message){.kind = CLIENT_WHOAMI}, NULL);
+    script_expect(s, fixture_run_until(d, 6000, has_ended, other), "a held request delays the failover of another");
+    fixture_end(d);
+}
+
 /* ---- rights ----------------------------------------------------------------------------------------------------- */
 
 static void append_name(char names[NAMES_SIZE], struct client_text name) {

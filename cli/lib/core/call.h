@@ -38,6 +38,7 @@ struct client_call_params {
     uint64_t idle_timeout_ms; /* an attempt times out after this long without progress; 0: CLIENT_IDLE_TIMEOUT_MS */
     uint64_t failover_ms;     /* the same if there is another node to try; doubles after each round; 0: as above */
     uint64_t retry_ms;        /* how long it is retried after its first failure; 0: the client's setting */
+    uint64_t held_ms;         /* how long the node may hold back its response */
     uint64_t space_due_ms;    /* until this time, ERR_NO_SPACE is retried, because space is about to be freed */
 };
 

@@ -37,6 +37,12 @@ static uint64_t liveness_ms(const struct client *client) {
     return backoff_doubled_ms(LIVENESS_MS, client->slow_nodes / client->node_count, DOUBLINGS_MAX);
 }
 
+/* An idle watcher would otherwise spend half of its traffic on PINGs. */
+static uint64_t ping_due_ms(const struct client_conn *conn) {
+    const uint64_t held_until_ms = conn->open_count == 1 ? conn->open[0]->held_until_ms : 0;
+    return MAX(conn->received_ms, held_until_ms) + PING_AFTER_MS;
+}
+
 /* Sends a PING if a connection with open requests has been silent. Fails the connection if it has not become ready in
  * time, or if nothing has arrived since the PING. */
 static void liveness_due(struct timer *t) {
@@ -49,8 +55,8 @@ static void liveness_due(struct timer *t) {
     } else if (conn->state != CLIENT_CONN_READY || conn->pinged_ms != 0) {
         client->slow_nodes++;
         client_conn_fail(conn, ERR_TIMEOUT, NULL);
-    } else if (client->now_ms < conn->received_ms + PING_AFTER_MS) {
-        timer_start(&client->timers, t, conn->received_ms + PING_AFTER_MS);
+    } else if (client->now_ms < ping_due_ms(conn)) {
+        timer_start(&client->timers, t, MIN(ping_due_ms(conn), client->now_ms + PING_AFTER_MS));
     } else {
         conn->pinged_ms = client->now_ms;
         timer_start(&client->timers, t, client->now_ms + liveness_ms(client));

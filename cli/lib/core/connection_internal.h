@@ -39,6 +39,7 @@ struct client_channel {
     uint64_t window, queued, consumed; /* bytes of responses: allowed, in the queue, and not yet returned as credit */
     uint64_t sends_at_ms;              /* by the bandwidth limit */
     uint64_t active_ms;                /* of the last progress in either direction */
+    uint64_t held_until_ms;            /* the node may be silent until then */
     STAILQ_HEAD(, client_frame) responses;
     TAILQ_ENTRY(client_channel) waiting_link;
 };

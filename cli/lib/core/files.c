@@ -82,6 +82,7 @@ struct client_op *stored_request(struct client *client, struct client_op *parent
                                               .verb = stored_verb(request),
                                               .effect = requests[kind].effect,
                                               .body = body,
-                                              .idle_timeout_ms = requests[kind].idle_timeout_ms};
+                                              .idle_timeout_ms = requests[kind].idle_timeout_ms,
+                                              .held_ms = kind == CLIENT_CHANGED ? request->u.ls.wait_ms : 0};
     return client_call(client, parent, &params);
 }
