@@ -321,3 +321,8 @@ void dirty_end(struct dirty_paths *d, bool has_succeeded, uint64_t now_ms) {
 bool dirty_has_leftovers(const struct dirty_paths *d) {
     return !set_is_empty(&d->missing) || !set_is_empty(&d->held);
 }
+
+uint64_t dirty_idle_until_ms(const struct dirty_paths *d) {
+    const bool has_news = !set_is_empty(&d->writing) || !set_is_empty(&d->versions) || !set_is_empty(&d->fresh);
+    return has_news || dirty_has_leftovers(d) ? 0 : d->rescan_ms;
+}

@@ -74,6 +74,8 @@ void dirty_postponed(struct dirty_paths *d, const char *path); /* a deletion, wi
 void dirty_end(struct dirty_paths *d, bool has_succeeded, uint64_t now_ms);
 /* Whether a deletion or a retry is waiting. */
 bool dirty_has_leftovers(const struct dirty_paths *d);
+/* Between passes: without a further mark, no path is due before this time. */
+uint64_t dirty_idle_until_ms(const struct dirty_paths *d);
 
 /* The target has every reported change that is older than this. */
 uint64_t dirty_lag_ms(const struct dirty_paths *d, uint64_t now_ms);

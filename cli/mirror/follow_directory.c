@@ -27,6 +27,7 @@
 #define EVENT_SIZE_MAX (sizeof(struct inotify_event) + NAME_MAX + 1)
 #define FULL_PATH_SIZE (2 * PATH_MAX)
 #define TICK_MS 250
+#define RESTING_TICK_MS 1000
 #define UNWATCHED_RESCAN_MS 60000
 
 struct directory_watch {
@@ -338,7 +339,7 @@ int follow_directory(struct mirror *mirror, const struct tree *directory) {
             mirror_confirm(mirror, now_ms);
         }
         fds[EVENTS] = (struct pollfd){.fd = f.fd, .events = POLLIN};
-        (void)poll(fds, DESCRIPTORS, TICK_MS);
+        (void)poll(fds, DESCRIPTORS, mirror_may_rest(mirror) ? RESTING_TICK_MS : TICK_MS);
     }
     close_watches(&f);
     sys_close(fds[MOUNTS].fd);

@@ -41,21 +41,11 @@ static int take_page(struct folder_follower *f, struct shoal_op *op) {
     return 0;
 }
 
-/* A deletion needs recent responses, and so does the lag in the metrics. */
-static bool may_wait(const struct folder_follower *f) {
-    if (!f->mirror->two_way || f->mirror->metrics || f->status != 0) {
-        return false;
-    }
-    const bool has_leftovers = dirty_has_leftovers(mirror_lock(f->mirror));
-    mirror_unlock(f->mirror);
-    return !has_leftovers;
-}
-
 /* Returns false if the wait was given up. */
 static bool await_page(const struct folder_follower *f, struct shoal_op *op) {
     const struct shoal_changed_page *page;
     while (shoal_changed_result(shoal_op_set_wait(op, POLL_MS), &page) == SHOAL_PENDING) {
-        if (!may_wait(f)) {
+        if (!mirror_may_rest(f->mirror)) {
             return false;
         }
     }
@@ -65,7 +55,7 @@ static bool await_page(const struct folder_follower *f, struct shoal_op *op) {
 static void read_changes(struct folder_follower *f) {
     const char *folder = f->folder;
     const uint64_t sent_ms = sys_boot_ms();
-    const bool waits = may_wait(f);
+    const bool waits = f->status == 0 && mirror_may_rest(f->mirror);
     struct shoal_op *op = shoal_changed_wait(f->shoal, folder, &f->page.cursor, waits ? IDLE_WAIT_MS : 0);
     (void)shoal_op_set_timeout(op, REQUEST_TIMEOUT_MS);
     f->page.more = false;

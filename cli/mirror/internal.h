@@ -45,7 +45,8 @@ struct mirror {
     bool has_succeeded;                  /* some pass has */
     bool had_source_key, had_target_key; /* at the start */
 
-    pthread_mutex_t mutex; /* guards the rest */
+    pthread_mutex_t mutex;           /* guards the rest */
+    const struct sys_waker *sleeper; /* while the main thread is idle; mirror_unlock wakes it when it has work */
     struct dirty_paths dirty;
     uint64_t folder_ms; /* the last confirmation of the folder in a two-way sync */
     struct pacing pacing;
@@ -66,6 +67,8 @@ void mirror_unlock(struct mirror *mirror);
 void mirror_mark(struct mirror *mirror, enum mark_kind kind, const char *path);
 void mirror_confirm(struct mirror *mirror, uint64_t time_ms);
 void mirror_confirm_folder(struct mirror *mirror, uint64_t time_ms);
+/* Whether rare confirmations suffice for now. */
+bool mirror_may_rest(struct mirror *mirror);
 
 /* These mark the changes of a tree until the mirror stops. They return an exit code, which is an error only if
  * they could not begin. */

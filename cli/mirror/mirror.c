@@ -30,7 +30,20 @@ struct dirty_paths *mirror_lock(struct mirror *mirror) {
     return &mirror->dirty;
 }
 
+/* How long the main thread needs no step. The caller holds the lock. */
+static int idle_ms(const struct mirror *mirror) {
+    if (mirror->exit_code != CLI_DONE) {
+        return 0;
+    }
+    const uint64_t due_ms = MIN(dirty_idle_until_ms(&mirror->dirty), mirror->pacing.quiet_until_ms);
+    return (int)MIN(saturating_sub(due_ms, sys_boot_ms()), SAVE_MS);
+}
+
 void mirror_unlock(struct mirror *mirror) {
+    if (mirror->sleeper && idle_ms(mirror) == 0) {
+        sys_waker_wake(mirror->sleeper);
+        mirror->sleeper = NULL;
+    }
     CHECK(pthread_mutex_unlock(&mirror->mutex) == 0);
 }
 
@@ -53,6 +66,16 @@ void mirror_confirm(struct mirror *mirror, uint64_t time_ms) {
 
 void mirror_confirm_folder(struct mirror *mirror, uint64_t time_ms) {
     confirm(mirror, &mirror->folder_ms, time_ms);
+}
+
+/* A deletion needs recent confirmations, and so does the lag in the metrics. */
+bool mirror_may_rest(struct mirror *mirror) {
+    if (!mirror->two_way || mirror->metrics) {
+        return false;
+    }
+    const bool has_leftovers = dirty_has_leftovers(mirror_lock(mirror));
+    mirror_unlock(mirror);
+    return !has_leftovers;
 }
 
 /* ---- passes ---- */
@@ -248,7 +271,9 @@ void mirror_close(struct mirror *mirror) {
 static void follow(struct mirror *mirror, const struct tree *tree) {
     const int exit_code = tree->swarm ? follow_folder(mirror, tree) : follow_directory(mirror, tree);
     if (exit_code != CLI_DONE) {
+        (void)mirror_lock(mirror);
         mirror->exit_code = exit_code;
+        mirror_unlock(mirror);
     }
 }
 
@@ -266,7 +291,26 @@ static void *follow_target(void *ctx) {
     return NULL;
 }
 
-static void run_threads(struct mirror *mirror, int interrupt_fd, const struct sys_waker *stop) {
+static int set_sleeper(struct mirror *mirror, const struct sys_waker *sleeper) {
+    (void)mirror_lock(mirror);
+    const int timeout_ms = idle_ms(mirror);
+    mirror->sleeper = sleeper;
+    mirror_unlock(mirror);
+    return timeout_ms;
+}
+
+/* Returns false after an interrupt. A mark ends a sleep at once, so a shorter pause follows it. */
+static bool await_step(struct mirror *mirror, int interrupt_fd, const struct sys_waker *work) {
+    struct pollfd fds[] = {{.fd = interrupt_fd, .events = POLLIN}, {.fd = work->fd, .events = POLLIN}};
+    const int sleep_ms = set_sleeper(mirror, work);
+    (void)poll(fds, COUNT_OF(fds), sleep_ms);
+    (void)set_sleeper(mirror, NULL);
+    sys_waker_clear(work);
+    return poll(fds, 1, sleep_ms > 0 ? GATHER_MS / 2 : GATHER_MS) <= 0;
+}
+
+static void run_threads(struct mirror *mirror, int interrupt_fd, const struct sys_waker *stop,
+                        const struct sys_waker *work) {
     void *(*const mains[])(void *) = {follow_source, follow_target, mirror_metrics_main};
     pthread_t threads[COUNT_OF(mains)];
     size_t count = 0;
@@ -278,8 +322,7 @@ static void run_threads(struct mirror *mirror, int interrupt_fd, const struct sy
             break;
         }
     }
-    struct pollfd interrupt = {.fd = interrupt_fd, .events = POLLIN};
-    while (poll(&interrupt, 1, GATHER_MS) <= 0 && mirror->exit_code == CLI_DONE) {
+    while (await_step(mirror, interrupt_fd, work) && mirror->exit_code == CLI_DONE) {
         mirror_step(mirror, interrupt_fd);
     }
     sys_waker_wake(stop);
@@ -293,20 +336,22 @@ static void run_threads(struct mirror *mirror, int interrupt_fd, const struct sy
 
 static int run_until_stopped(struct mirror *mirror, const char *metrics_listen) {
     struct interrupt interrupt;
-    struct sys_waker stop;
-    if (!sys_waker_open(&stop)) {
+    struct sys_waker stop, work;
+    if (!sys_waker_open(&stop) || !sys_waker_open(&work)) {
         cli_error("sync: cannot create a descriptor: %s", strerror(errno));
+        sys_waker_close(&stop);
         return CLI_FAILED;
     }
     mirror->stop_fd = stop.fd;
     interrupt_open(&interrupt);
     if (!metrics_listen || mirror_metrics_open(mirror, metrics_listen)) {
-        run_threads(mirror, interrupt.fd, &stop);
+        run_threads(mirror, interrupt.fd, &stop, &work);
     } else {
         mirror->exit_code = CLI_FAILED;
     }
     metrics_server_close(mirror->metrics);
     sys_waker_close(&stop);
+    sys_waker_close(&work);
     interrupt_take(&interrupt);
     interrupt_close(&interrupt);
     return mirror->exit_code;

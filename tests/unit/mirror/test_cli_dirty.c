@@ -87,7 +87,9 @@ static void step(struct model *m, bool has_faults) {
         change(m, &m->files[draw(m, FILES)]);
     }
     dirty_confirm(&m->dirty, m->now_ms);
+    const uint64_t idle_until_ms = dirty_idle_until_ms(&m->dirty);
     if (dirty_begin(&m->dirty, m->now_ms, &batch)) {
+        assert_true(m->now_ms >= idle_until_ms);
         run_pass(m, &batch, has_faults);
     }
     for (const struct model_file *file = m->files; file < m->files + FILES; file++) {
