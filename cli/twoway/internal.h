@@ -42,6 +42,8 @@ struct two_way {
     struct key_set failed_large;
     uint64_t retry_ms, backoff_ms; /* of those */
     struct two_way_counts counts;  /* of a single run */
+    struct shoal *spare;           /* the handle of the last pass, or NULL */
+    uint64_t spare_until_ms;
     struct json_writer json;
 };
 
@@ -85,6 +87,8 @@ int pass_begin(struct two_way_pass *pass);
 int pass_run_batches(struct two_way_pass *pass);
 int pass_run_deletions(struct two_way_pass *pass);
 void pass_shrink(struct two_way_pass *pass); /* to the items that its claimed files need */
+/* Leaves its handle to the next pass. */
+void pass_keep_handle(struct two_way_pass *pass);
 void pass_free(struct two_way_pass *pass);
 typedef int item_work(struct two_way_pass *pass, struct pool_worker *worker, struct merge_item *item);
 typedef bool item_test(struct merge_item *item);

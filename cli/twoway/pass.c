@@ -21,6 +21,7 @@
  * of a whole listing. */
 #define LISTED_PER_LOOKUP 16
 #define MANY_PATHS_MIN 64
+#define HANDLE_MS 30000 /* A router may forget an older connection without notice. */
 
 struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks) {
     struct two_way_pass *pass = calloc(1, sizeof(*pass));
@@ -42,6 +43,12 @@ struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hook
     transfer_init(&pass->up, up, &sync->source, sync->params.folder, &pass->hooks);
     transfer_init(&pass->down, down, sync->params.folder, sync->params.directory, &pass->hooks);
     return pass;
+}
+
+void pass_keep_handle(struct two_way_pass *pass) {
+    CHECK(!pass->sync->spare && !pass->sync->params.folder->shoal);
+    pass->sync->spare = pass->up.target_side.shoal;
+    pass->up.target_side.shoal = NULL;
 }
 
 void pass_free(struct two_way_pass *pass) {
@@ -192,12 +199,27 @@ static bool has_many_paths(const struct two_way_pass *pass) {
     return count >= MANY_PATHS_MIN && count >= base_count(&pass->sync->base, BASE_AGREED) / LISTED_PER_LOOKUP;
 }
 
+/* Changes come in bursts, and each put causes a further pass. A whole pass also checks the health of a new handle. */
+static int connect_pass(struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    struct shoal *spare = sync->spare;
+    sync->spare = NULL;
+    const bool may_reuse = spare && !scope_is_whole(&pass->scope) && sys_boot_ms() < sync->spare_until_ms;
+    if (may_reuse && shoal_finish(shoal_connect(spare)) == 0) {
+        pass->up.target_side.shoal = spare;
+        return CLI_DONE;
+    }
+    shoal_close(spare);
+    sync->spare_until_ms = sys_boot_ms() + HANDLE_MS;
+    return transfer_connect(&pass->up.target_side);
+}
+
 int pass_begin(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     pass->is_entered = true;
     TRY(home_enter(sync));
     pass->up.source_side.root = sync->root;
-    TRY(transfer_connect(&pass->up.target_side));
+    TRY(connect_pass(pass));
     const uint64_t connections = shoal_connections(pass->up.target_side.shoal);
     const bool is_first = sync->home < 0;
     if (is_first || has_many_paths(pass)) {

@@ -65,6 +65,7 @@ int two_way_open(const struct two_way_params *params, struct two_way **ret_sync)
 
 void two_way_close(struct two_way *sync) {
     two_way_wait(sync);
+    shoal_close(sync->spare);
     base_release(&sync->base);
     key_set_clear(&sync->failed_large);
     sys_close(sync->watcher_lock);
@@ -384,6 +385,9 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     *ret_is_heavy = pass->merge.count >= HEAVY_ITEMS;
     if (exit_code == CLI_DONE) {
         continues = hand_over(pass, &has_failed);
+    }
+    if (exit_code == CLI_DONE && !continues) {
+        pass_keep_handle(pass);
     }
     if (!continues) {
         pass_free(pass);

@@ -255,6 +255,7 @@ def run_system(name: str, idle_s: int) -> Figures:
             "Rename 32 MiB, kB": measure_rename(pair, "large/video", "large/film", video),
             "Rename 20 photos, kB": measure_rename(pair, "photos/album", "photos/trip", photos),
             **measure_idle(pair, idle_s),
+            "First edit after that, kB": measure_each(pair, overwrite, documents[:1])["kB"],
             "First copy, CPU s": first_s,
             "Conflict": try_conflict(pair, documents[-1]),
         }
