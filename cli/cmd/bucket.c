@@ -292,11 +292,14 @@ static int find_bucket(struct bucket_command *c, bool *ret_exists, struct shoal_
     return cli_report(op, rc);
 }
 
-static void print_kept(const struct shoal_bucket_settings *settings) {
+static void print_kept(const struct shoal_bucket_settings *settings, bool is_fs) {
     char lasts[FORMAT_DURATION_MAX];
     format_duration(settings->keep_ms, lasts);
     if (settings->versions == 0) {
         puts("keeps     no old versions");
+    } else if (is_fs) {
+        printf("keeps     all old versions, %s%s\n", settings->keep_ms ? "each for " : "forever",
+               settings->keep_ms ? lasts : "");
     } else {
         printf("keeps     the last %" PRIu32 " old version%s of a file, %s%s\n", settings->versions,
                settings->versions == 1 ? "" : "s", settings->keep_ms ? "each for " : "forever",
@@ -340,8 +343,12 @@ static void print_kind(const struct bucket_details *details) {
     }
 }
 
+static bool is_file_system(const struct bucket_details *details) {
+    return details->layout && strcmp(details->layout, "fs") == 0;
+}
+
 static const char *counted_noun(const struct bucket_details *details, uint64_t count) {
-    if (details->layout && strcmp(details->layout, "fs") == 0) {
+    if (is_file_system(details)) {
         return count == 1 ? "file or directory" : "files and directories";
     }
     return count == 1 ? "file" : "files";
@@ -369,7 +376,7 @@ static int bucket_stat(struct bucket_command *c) {
            bucket.name, bucket.files, counted_noun(&details, bucket.files), size, bucket.old_versions,
            bucket.old_versions == 1 ? "" : "s", bucket.old_versions == 1 ? "was" : "were", kept);
     if (bucket.record.versioning == SHOAL_VERSIONING_OFF) {
-        print_kept(&bucket.settings);
+        print_kept(&bucket.settings, is_file_system(&details));
     } else if (bucket.record.versioning == SHOAL_VERSIONING_ENABLED) {
         puts("keeps     all versions: versioning is enabled");
     } else {
