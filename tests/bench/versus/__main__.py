@@ -14,7 +14,7 @@ namespace without a route to the outside. That, the mounts and the cold caches n
 Each table is printed after its last round, so an interrupted run can be completed with --cases.
 `--cases hardware` runs on modelled hard disks and links, and needs only MinIO and rsync.
 `--cases photos` also needs rclone and aws, and 5 GiB of memory for a filled disk.
-The exit status is 1 if a turn fails, or if a figure is beyond its limit against regression.
+The exit status is 1 if a turn fails, or if a main figure is a quarter worse than that of --baseline in the same run.
 """
 
 import argparse
@@ -40,7 +40,6 @@ from workload import Plan
 TOP = Path(__file__).resolve().parents[3]
 PAGE = TOP / "cli/manual/performance.md"
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x20000
-BASELINE_CASES = ("writes", "backup")
 DEFAULT_SYSTEMS = "shoal,coded,encrypted,minio,garage,seaweedfs,etcd,rsync"
 
 
@@ -59,7 +58,7 @@ def parse_options() -> argparse.Namespace:
     add("--scale", type=float, default=1, help="multiply the amounts of data, such as the large file's 1 GiB")
     add("--seconds", type=int, default=3, help="run each stream of requests for this long (default 3)")
     add("--build", type=absolute, default=TOP / "build/release", help="use this build (default build/release)")
-    add("--baseline", type=absolute, help="use this program for old and its kinds; adds old to writes and backup")
+    add("--baseline", type=absolute, help="use this program for old and its kinds, and judge the build against it")
     add("--older", type=absolute, help="use this program for older, a second baseline")
     add("--peers", type=absolute, help="find the peers' programs in this directory, or else in PATH")
     add("--dir", type=absolute, default=Path("/var/tmp"), help="store the data on this disk (default /var/tmp)")
@@ -93,8 +92,8 @@ def list_turns(options: argparse.Namespace) -> Iterator[tuple[str, list[str]]]:
             own = [case for case in cases if CASES[case].setup == setup and name in CASES[case].systems]
             if name in options.systems:
                 chosen = own
-            elif name == "old" and options.baseline:
-                chosen = [case for case in own if case in BASELINE_CASES]
+            elif options.baseline and SYSTEMS[name].program == "baseline":
+                chosen = [case for case in own if report.needs_baseline(case, name, options.systems)]
             else:
                 continue
             if chosen:
@@ -186,7 +185,7 @@ def main() -> None:
         }
         manual.write(PAGE, report.select(samples, DEFAULT_SYSTEMS.split(",")), flags, versions, machine)
     if report.has_regressed(samples):
-        raise Failure("a figure is beyond its limit against regression; repeat its case on an idle machine")
+        raise Failure("a figure is a quarter worse than the baseline's; repeat its case on an idle machine")
 
 
 if __name__ == "__main__":

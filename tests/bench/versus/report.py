@@ -9,7 +9,7 @@ from systems import SYSTEMS
 
 Samples = dict[str, dict[str, dict[str, list[float]]]]  # by case, row and system
 RELATIONS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
-SPREAD = 1.25  # the factor by which a ratio may be worse than its record, because runs differ
+SPREAD = 1.25  # the factor by which a figure may be worse than the baseline's, because runs differ
 DISK_MB_S = 180  # of bench_hard_disk.c
 
 
@@ -48,38 +48,38 @@ def replacement_target(case: str) -> Target:
     return Target(case, "Copies back with a prompt replacement, s", "shoal", "<=", 1.25, base_row=base_row)
 
 
-def limit(case: str, row: str, system: str, peer: str, ratio: float) -> Target:
-    """More is better in a row that ends with "/s"."""
+def limit(case: str, row: str, system: str) -> Target:
+    """Compares a figure with the baseline's in the same run. More is better in a row that ends with "/s"."""
+    baseline = "old" if system == "shoal" else f"old-{system}"
     if row.endswith("/s"):
-        return Target(case, row, system, ">=", ratio / SPREAD, peer)
-    return Target(case, row, system, "<=", ratio * SPREAD, peer)
+        return Target(case, row, system, ">=", 1 / SPREAD, baseline)
+    return Target(case, row, system, "<=", SPREAD, baseline)
 
 
-# The ratios of release 0.5.0 on loopback, with two cores.
 LIMITS = [
-    limit("writes", "Writes/s", "shoal", "etcd", 1.91),
-    limit("writes", "p99 in ms", "shoal", "etcd", 1.18),
-    limit("gateway", "Linearizable reads/s", "shoal", "etcd", 1.83),
-    limit("gateway", "Puts/s", "shoal", "etcd", 1.39),
-    limit("gateway", "Put, p99 in ms", "shoal", "etcd", 1.89),
-    limit("objects", "4 KiB puts/s", "shoal", "minio", 13.2),
-    limit("objects", "4 KiB gets/s", "shoal", "minio", 9.14),
-    limit("objects", "64 KiB puts/s", "shoal", "minio", 3.08),
-    limit("objects", "64 KiB gets/s", "shoal", "minio", 4.77),
-    limit("objects", "1 MiB puts/s", "coded", "minio", 1.34),
-    limit("objects", "1 MiB gets/s", "shoal", "minio", 2.49),
-    limit("objects", "10 MiB puts/s", "coded", "minio", 0.75),
-    limit("objects", "10 MiB gets/s", "shoal", "minio", 1.27),
-    limit("large", "Put, s/GiB", "shoal", "minio", 1.68),
-    limit("large", "Put, s/GiB", "coded", "minio", 1.21),
-    limit("large", "Put, CPU s/GiB", "coded", "minio", 1.92),
-    limit("large", "Warm get, s/GiB", "shoal", "minio", 0.85),
-    limit("large", "Warm get, s/GiB", "coded", "minio", 1.95),
-    limit("large", "Cold get, s/GiB", "shoal", "minio", 1.14),
-    limit("large", "64 KiB ranges/s", "shoal", "minio", 7.21),
-    limit("large", "64 KiB ranges/s", "coded", "minio", 1.62),
-    limit("large", "Cold 4 KiB range, KiB read", "coded", "minio", 0.46),
-    limit("tls", "Warm get, CPU s/GiB", "coded", "minio", 1.4),
+    limit("writes", "Writes/s", "shoal"),
+    limit("writes", "p99 in ms", "shoal"),
+    limit("gateway", "Linearizable reads/s", "shoal"),
+    limit("gateway", "Puts/s", "shoal"),
+    limit("gateway", "Put, p99 in ms", "shoal"),
+    limit("objects", "4 KiB puts/s", "shoal"),
+    limit("objects", "4 KiB gets/s", "shoal"),
+    limit("objects", "64 KiB puts/s", "shoal"),
+    limit("objects", "64 KiB gets/s", "shoal"),
+    limit("objects", "1 MiB puts/s", "coded"),
+    limit("objects", "1 MiB gets/s", "shoal"),
+    limit("objects", "10 MiB puts/s", "coded"),
+    limit("objects", "10 MiB gets/s", "shoal"),
+    limit("large", "Put, s/GiB", "shoal"),
+    limit("large", "Put, s/GiB", "coded"),
+    limit("large", "Put, CPU s/GiB", "coded"),
+    limit("large", "Warm get, s/GiB", "shoal"),
+    limit("large", "Warm get, s/GiB", "coded"),
+    limit("large", "Cold get, s/GiB", "shoal"),
+    limit("large", "64 KiB ranges/s", "shoal"),
+    limit("large", "64 KiB ranges/s", "coded"),
+    limit("large", "Cold 4 KiB range, KiB read", "coded"),
+    limit("tls", "Warm get, CPU s/GiB", "coded"),
 ]
 
 TARGETS = {
@@ -155,6 +155,11 @@ TARGETS = {
         Target("backup", "Files/s", "shoal", ">=", 5, "old"),  # with release 0.4.0 as the baseline
     ],
 }
+
+
+def needs_baseline(case: str, baseline: str, systems: list[str]) -> bool:
+    targets = (target for group in TARGETS.values() for target in group)
+    return any(target.case == case and target.peer == baseline and target.system in systems for target in targets)
 
 
 def select(samples: Samples, systems: list[str]) -> Samples:
