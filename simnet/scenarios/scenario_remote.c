@@ -196,8 +196,8 @@ void scenario_remote_nearest(struct script *s) {
 
 static struct client_op *await_change(struct sim_fixture *d, struct sim_driver *c) {
     uint8_t cursor[CHANGED_CURSOR_SIZE] = {0};
-    struct client_message request = {
-        .kind = CLIENT_CHANGED, .u.ls = {.prefix = client_text_of("quiet/"), .cursor = {cursor, sizeof(cursor)}}};
+    struct client_message request = {.kind = CLIENT_CHANGED,
+                                     .u.ls = {.prefix = client_text_of("quiet/"), .cursor = {cursor, sizeof(cursor)}}};
     const struct client_message *m;
     if (client_call_next(run(d, c, &request, NULL), &m, NULL) == 0) {
         memcpy(cursor, m->u.changed.cursor.bytes, sizeof(cursor));
@@ -218,7 +218,8 @@ void scenario_remote_held(struct script *s) {
     const uint64_t connections = client_connections(sim_driver_client(c));
     fixture_pause_one(d, 1, 30000);
     (void)fixture_run_until(d, CHANGED_WAIT_MAX_MS, has_ended, held);
-    script_expect(s, client_connections(sim_driver_client(c)) == connections, "the client has not awaited the response");
+    script_expect(s, client_connections(sim_driver_client(c)) == connections,
+                  "the client has not awaited the response");
     (void)fixture_run_until(d, 6000, has_ended, held);
     script_expect(s, client_connections(sim_driver_client(c)) > connections, "the client stays with a silent node");
     script_expect(s, fixture_run_until(d, 30000, has_ended, held), "the wait does not end");

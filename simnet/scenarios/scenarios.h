@@ -622,7 +622,7 @@
     X(remote_offers, "remote-offers", "a remote put with prefixes skips its own chunks, and no others")                \
     X(remote_offers_tree, "remote-offers-tree", "a put into a file system fails if an offered chunk is missing")       \
     X(remote_resume, "remote-resume", "a remote put continues although its link keeps breaking, and repeats little")   \
-    X(remote_held, "remote-held", "a client sends no PING while a node holds its only request, yet fails over") \
+    X(remote_held, "remote-held", "a client sends no PING while a node holds its only request, yet fails over")        \
     X(remote_nearest, "remote-nearest", "a remote client moves to a nearer node, unless that one hangs")               \
     X(remote_narrow, "remote-narrow", "a remote put at 0.5 Mbit/s keeps its connection, and sends nothing twice")      \
     X(remote_rights, "remote-rights", "a client with prefixes: listings, compose and deduplication")                   \
