@@ -269,7 +269,7 @@ struct shoal_loss_page {
 struct shoal_op *shoal_losses(struct shoal *s, const char *bucket, int last_kind,
                               const struct shoal_loss_cursor *cursor);
 /* Reads the last accepted event of each cause in the bucket's arcs, for a reader that was absent while they were
- * pending. A node of release 0.7.0 returns the pending events instead. */
+ * pending. Before protocol 14, it gives SHOAL_ERR_VERSION. */
 struct shoal_op *shoal_losses_accepted(struct shoal *s, const char *bucket);
 int shoal_losses_result(struct shoal_op *op, const struct shoal_loss_page **ret_page);
 int shoal_loss_next(struct shoal_op *op, const struct shoal_loss **ret_loss);

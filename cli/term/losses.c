@@ -54,11 +54,13 @@ int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_vis
     return each_loss(shoal, &query, visit, ctx);
 }
 
-int losses_each_accepted(struct shoal *shoal, const char *bucket, loss_visitor *visit, void *ctx) {
+int losses_each_accepted(struct shoal *shoal, const char *bucket, loss_visitor *visit, void *ctx,
+                         bool *ret_are_hidden) {
     const struct shoal_loss_page *page;
     const struct shoal_loss *loss;
     struct shoal_op *op = shoal_losses_accepted(shoal, bucket);
     int status = shoal_losses_result(op, &page);
+    *ret_are_hidden = status == SHOAL_ERR_VERSION;
     while (status == 0 && (status = shoal_loss_next(op, &loss)) == 0) {
         visit(ctx, loss);
     }

@@ -10,7 +10,8 @@
 
 typedef void loss_visitor(void *ctx, const struct shoal_loss *loss);
 int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_visitor *visit, void *ctx);
-int losses_each_accepted(struct shoal *shoal, const char *bucket, loss_visitor *visit, void *ctx);
+/* An older swarm hides them. */
+int losses_each_accepted(struct shoal *shoal, const char *bucket, loss_visitor *visit, void *ctx, bool *ret_are_hidden);
 /* Identifies an event, whether it is pending or accepted. */
 uint64_t losses_event_id(const struct shoal_loss *event);
 /* The stamp identifies the pending events, and is 0 if there are none. A copy that was made under the present stamp has

@@ -111,7 +111,7 @@ static int read_losses(struct two_way_pass *pass, struct evidence *e) {
     struct event_reading reading = {.known = e};
     char bucket[SHOAL_BUCKET_MAX + 1];
     TRY(losses_each(shoal, folder_bucket(pass->up.to, bucket), SHOAL_LOSS_PENDING, note_event, &reading));
-    TRY(losses_each_accepted(shoal, bucket, note_event, &reading));
+    TRY(losses_each_accepted(shoal, bucket, note_event, &reading, &pass->merge.may_hide_losses));
     if (reading.has_new) {
         doubt(pass, "the swarm may have lost files");
     }

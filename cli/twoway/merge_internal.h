@@ -84,6 +84,7 @@ struct merge {
     struct merge_options options;
     struct merge_item *items; /* in the order of the listings, so the first is the root */
     size_t count;
+    bool may_hide_losses;    /* set by the caller: a missing stored file may have been lost, and not deleted */
     bool is_holding[SIDES];  /* merge_judge has held files of this side */
     uint64_t refused_losses; /* beyond --max-delete */
 };

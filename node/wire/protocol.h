@@ -97,7 +97,8 @@
     X(METRIC_PAGES, 14, "all metrics of other nodes")                      \
     X(DEPARTURES, 14, "a notice before the end of a drain")                \
     X(VERDICTS, 14, "reporting a lost chunk beside its last shard")        \
-    X(CHUNK_RANGES, 14, "reading a part of a chunk from another node")
+    X(CHUNK_RANGES, 14, "reading a part of a chunk from another node")     \
+    X(ACCEPTED_LOSSES, 14, "reading the accepted losses of a bucket")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

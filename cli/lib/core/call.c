@@ -290,7 +290,7 @@ static bool may_skip_corrupt(const struct client_call *call) {
     if (!client->skips_corrupt || call->skips_corrupt || !may_repeat(call)) {
         return false;
     }
-    if (client->swarm_protocol < feature_version(FEATURE_SKIP_CORRUPT)) {
+    if (!client_swarm_has(client, FEATURE_SKIP_CORRUPT)) {
         return false;
     }
     return decode_request(call, &request) == 0 && multiplex_may_skip_corrupt(&request);

@@ -110,6 +110,8 @@ struct client_output {
 int client_new(const struct client_params *params, struct client **ret_client);
 /* Frees all operations and connections without an output. The driver closes its sockets. NULL is fine. */
 void client_free(struct client *client);
+/* Whether the swarm had the feature when the last connection became ready. */
+bool client_swarm_has(const struct client *client, enum feature feature);
 uint64_t client_connections(const struct client *client);         /* as shoal_connections */
 uint64_t client_skip_corrupt(struct client *client, bool skips);  /* as shoal_skip_corrupt */
 uint64_t client_stale_age_ms(const struct client *client);        /* as shoal_stale_age */

@@ -31,7 +31,7 @@ static const struct {
 };
 
 uint32_t client_changed_wait_ms(const struct client *client, uint64_t wait_ms) {
-    if (client->swarm_protocol < feature_version(FEATURE_CHANGED_WAITS)) {
+    if (!client_swarm_has(client, FEATURE_CHANGED_WAITS)) {
         return 0;
     }
     return (uint32_t)MIN(wait_ms, CHANGED_WAIT_MAX_MS);

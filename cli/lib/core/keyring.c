@@ -28,7 +28,7 @@ bool keyring_applies_rules(const struct client *client) {
 }
 
 bool client_nodes_check_puts(const struct client *client) {
-    return client->swarm_protocol >= feature_version(FEATURE_GUARDS);
+    return client_swarm_has(client, FEATURE_GUARDS);
 }
 
 void client_protect_sse(struct client *client, bool protects) {

@@ -62,7 +62,7 @@ void client_sign_token(const struct client *client, const struct digest *purpose
     }
     struct attestation_context context = {.purpose = *purpose};
     memcpy(context.swarm, own->swarm, sizeof(context.swarm));
-    if (attestation_client_may_sign(&context) && client->swarm_protocol >= feature_version(FEATURE_CLIENT_TOKENS)) {
+    if (attestation_client_may_sign(&context) && client_swarm_has(client, FEATURE_CLIENT_TOKENS)) {
         attestation->node = ATTESTATION_BY_CLIENT;
         attestation_sign(attestation, &context, &own->identity);
     }
