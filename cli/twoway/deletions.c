@@ -176,7 +176,9 @@ static bool is_accident(const struct judgement *j, struct loss_memory *memory, u
     if (j->losses == 0 || options->allows_empty) {
         return false;
     }
-    return j->left == 0 || (options->holds && lost >= LOSS_MIN && lost > old_left);
+    const bool may_be_lost = j->merge->may_hide_losses && j->step == STEP_TRASH;
+    const bool are_most = lost >= LOSS_MIN && lost > old_left;
+    return j->left == 0 || (options->holds && (are_most || may_be_lost));
 }
 
 static void hold(struct judgement *j, struct merge_item *item) {
@@ -210,7 +212,6 @@ static void keep_crossed_files(struct judgement *j) {
 
 static void judge_side(struct judgement *j, struct loss_memory *memory, struct key_set *busy_sizes, uint64_t now_ms) {
     struct merge *m = j->merge;
-    const bool may_be_lost = m->may_hide_losses && j->step == STEP_TRASH;
     note_rows(j);
     for (const struct merge_item *item = m->items; item < m->items + m->count; item++) {
         note_item(j, item);
@@ -224,9 +225,6 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
             j->left++;
         } else if (!d->is_moved && d->was_held && m->options.holds) {
             d->item->step = STEP_HOLD;
-        } else if (!d->is_moved && may_be_lost && m->options.holds) {
-            d->item->step = STEP_HOLD; /* Its row gets no flag, so the hold ends with the upgrade. */
-            m->is_holding[SIDE_LOCAL] = true;
         } else if (!d->is_moved) {
             j->losses++;
         }

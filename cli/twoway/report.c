@@ -115,16 +115,13 @@ static void report_holds(const struct two_way_pass *pass, enum side side, uint64
     if (count == 0) {
         return;
     }
-    if (side == SIDE_LOCAL && pass->merge.may_hide_losses) {
-        cli_error("sync: the deletion of %" PRIu64 " files in %s is held back, because a swarm before release 0.8.0 "
-                  "may have lost them; upgrade its nodes, or run this sync once %swith --allow-empty to delete them",
-                  count, keeper, pass->sync->params.watches ? "without --watch, and " : "");
-        return;
-    }
-    cli_error("sync: %s has lost most of its files, so the deletion of %" PRIu64
+    cli_error("sync: %s may have lost files by accident, so the deletion of %" PRIu64
               " files in %s is held back; run this sync "
               "once %swith --restore-held to copy them back, or with --allow-empty to delete them",
               loser, count, keeper, pass->sync->params.watches ? "without --watch, and " : "");
+    if (side == SIDE_LOCAL && pass->merge.may_hide_losses) {
+        cli_warning("a swarm before release 0.8.0 cannot tell a deletion from a loss; upgrade its nodes");
+    }
 }
 
 void report_problems(struct two_way_pass *pass) {

@@ -14,7 +14,7 @@ sync_of() { # DIRECTORY [OPTION...]
 
 found 1 --arcs 4
 mkdir a b
-for name in edited renamed confirmed deleted kept; do
+for name in edited renamed confirmed restored deleted kept; do
     echo $name >a/$name
 done
 expect 0 "the first machine stores its files" sync_of a
@@ -34,11 +34,21 @@ grep -q 'upgrade its nodes' "$work/stderr" || fail "no remedy: $(cat "$work/stde
 expect 0 "--allow-empty confirms it" sync_of b --allow-empty
 [ ! -e b/confirmed ] || fail "the confirmed deletion is held"
 
-rm a/deleted
+rm a/restored
 expect 0 "another deletion reaches the swarm" sync_of a
 expect 1 "that is held too" sync_of b
+expect 0 "--restore-held stores the file again" sync_of b --restore-held
+expect 0 "the first machine fetches it" sync_of a
+[ -e a/restored ] || fail "the file has not returned"
+
+is_finalized() {
+    shoal 1 upgrade --json | jq -e '.active >= 14' >/dev/null
+}
 SHOAL=$new
 stop_node 1
 start 1
-wait_for 90 "the upgrade ends the hold" sync_of b
+wait_for 90 "the upgrade is finalized" is_finalized
+rm a/deleted
+expect 0 "a deletion reaches the upgraded swarm" sync_of a
+expect 0 "it is not held" sync_of b
 diff -r -x .shoal-sync a b || fail "the directories differ"
