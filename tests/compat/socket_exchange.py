@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 
 import cbor2
 
@@ -178,28 +179,38 @@ class Responses:
         return self.frames[request].popleft()
 
 
+def find_difference(node_dir, exchange):
+    expected, received = Responses(), Responses()
+    negotiates = cbor2.loads(bytes.fromhex(exchange["frames"][0][2:])[4:])[0] == MULTIPLEX
+    with connect(node_dir) as node:
+        for line in exchange["frames"]:
+            recorded = bytes.fromhex(line[2:])
+            if line[0] == ">":
+                node.sendall(recorded)
+                continue
+            expected.add(recorded)
+            if not expected.frames[expected.selected]:
+                continue
+            frame = received.read(expected.selected, node)
+            if frame and negotiates:
+                frame, negotiates = as_of(recorded, frame), False
+            wanted = comparable(expected.frames[expected.selected].popleft(), exchange["compare"])
+            got = comparable(frame, exchange["compare"]) if frame else "a closed connection"
+            if got != wanted:
+                return f"{exchange['command']}:\n  recorded {wanted}\n  received {got}"
+    return None
+
+
 def replay(node_dir, path):
     with open(path) as recording:
         exchanges = json.load(recording)
     for exchange in exchanges:
-        expected, received = Responses(), Responses()
-        negotiates = cbor2.loads(bytes.fromhex(exchange["frames"][0][2:])[4:])[0] == MULTIPLEX
-        with connect(node_dir) as node:
-            for line in exchange["frames"]:
-                recorded = bytes.fromhex(line[2:])
-                if line[0] == ">":
-                    node.sendall(recorded)
-                    continue
-                expected.add(recorded)
-                if not expected.frames[expected.selected]:
-                    continue
-                frame = received.read(expected.selected, node)
-                if frame and negotiates:
-                    frame, negotiates = as_of(recorded, frame), False
-                wanted = comparable(expected.frames[expected.selected].popleft(), exchange["compare"])
-                got = comparable(frame, exchange["compare"]) if frame else "a closed connection"
-                if got != wanted:
-                    sys.exit(f"{exchange['command']}:\n  recorded {wanted}\n  received {got}")
+        # A node rightly refuses ok-to-stop while a replica is behind, as after a start or the preceding writes.
+        deadline = time.monotonic() + (TIMEOUT_SECONDS if exchange["command"].startswith("ok-to-stop") else 0)
+        while difference := find_difference(node_dir, exchange):
+            if time.monotonic() >= deadline:
+                sys.exit(difference)
+            time.sleep(0.2)
     print(f"{len(exchanges)} connections replayed")
 
 

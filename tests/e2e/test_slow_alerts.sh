@@ -46,7 +46,8 @@ for node in 2 3 4; do
     join $node 1
 done
 await_healthy 1 4
-for node in 1 2 3 4; do
+wait_for 60 "the arcs have moved" says 1 0 .
+for node in 1 2 3 4 1 2 3 4; do # The adopted verdict is final only when the others have theirs.
     await_verdict $node 0 'ok$'
     wait_for 60 "no arc is under-replicated" gauge_is $node arcs_under_replicated 0
 done
