@@ -74,6 +74,7 @@
     X(heap_garbage, "heap-garbage", "the space of small files returns when a third of them are removed (I21)")         \
     X(full_needed, "full-needed", "a full follower catches up when the quorum needs it (I21)")                         \
     X(removal_burst, "removal-burst", "a full follower applies many removals in commits that fit (I21)")               \
+    X(overload_fair, "overload-fair", "new proposals do not starve the old ones at an overloaded leader")              \
     X(put_burst, "put-burst", "followers that the quorum needs keep the space for purges (I21)")                       \
     X(full_election, "full-election", "a new leader commits its old entries with a nearly full follower (I21)")        \
     X(full_overrun, "full-overrun", "puts that can never fit on the followers block no removal (I21)")                 \

@@ -2,7 +2,7 @@
  *
  *   try the known leader ──response──▶ done
  *      │ not leader, or moved: learn the route and retry
- *      │ busy: retry after a pause
+ *      │ busy: retry after a pause, or when a younger proposal has succeeded
  *      │ unreachable or timed out: forget the leader, and try the next candidate after a pause
  *      │   (a leader that steps down also returns a timeout; the attempt may have succeeded)
  *      │ its node is suspected, or a newer leader is known: retry elsewhere at once
@@ -19,6 +19,7 @@
 #include "node/groups/requests/idempotency.h"
 
 #define WAIT_BACKOFF_MAX_MS 160
+#define STARVING_MS 3000        /* A busy proposal of this age gets precedence. */
 #define PURGE_WAIT_MS 5000      /* The space of earlier removals returns in this time, and a ping reports it. */
 #define PROMPT_REDIRECTS_MAX 4  /* Later redirects are followed after a pause, because they may form a cycle. */
 #define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
@@ -55,8 +56,9 @@ struct group_call {
     uint64_t tried_term; /* Term in which that node was believed to lead, or 0. */
     uint64_t request;    /* Handle for peers_cancel, while `querying` is set. */
     bool querying;
-    bool unsure; /* An earlier attempt may have been applied, so a later refusal does not prove failure. */
-    int status;  /* A local error that ends the call instead of the next attempt. */
+    bool was_busy; /* The leader has refused an attempt of this proposal as busy. */
+    bool unsure;   /* An earlier attempt may have been applied, so a later refusal does not prove failure. */
+    int status;    /* A local error that ends the call instead of the next attempt. */
     enum when_full when_full;
     struct {
         enum command_kind kind;
@@ -169,6 +171,22 @@ static void pause_blocked(struct group_call *c, const struct propose_reply *repl
     }
 }
 
+/* An overloaded leader accepts proposals only for moments. Young ones retry more often, and would take them all. */
+static void retry_oldest(const struct group_call *accepted) {
+    struct groups *g = accepted->groups;
+    const uint64_t now = clock_now_ms(g->params.clock);
+    struct group_call *c;
+    TAILQ_FOREACH(c, &g->calls.list, link) {
+        if (now < c->began_ms + STARVING_MS) {
+            return;
+        }
+        if (c->was_busy && c->group == accepted->group && !c->querying && c != accepted && c->timer.at_ms > now) {
+            timer_start(g->params.timers, &c->timer, now);
+            return;
+        }
+    }
+}
+
 static void finish_propose(struct group_call *c, const uint8_t *body, size_t size) {
     struct propose_reply reply;
     int rc = propose_reply_decode(body, size, &reply);
@@ -177,6 +195,9 @@ static void finish_propose(struct group_call *c, const uint8_t *body, size_t siz
     } else if (is_blocked_by_txn(c, &reply)) {
         pause_blocked(c, &reply);
     } else {
+        if (c->was_busy) {
+            retry_oldest(c);
+        }
         call_finish(c, 0, &reply.config, reply.result, reply.result_size);
     }
 }
@@ -298,6 +319,7 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
         if (c->op == OP_QUERY) {
             call_pause_briefly(c);
         } else {
+            c->was_busy = true;
             call_pause(c);
         }
         break;
