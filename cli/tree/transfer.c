@@ -28,6 +28,9 @@
 #define SHOWN_PATH_SIZE (2 * PATH_MAX)
 #define STAGE_TAG_SIZE 8  /* bytes of a digest */
 #define SCRATCH_WORKERS 8 /* an agent runs many tasks at once */
+/* A node pins the versions of further gets, and a hard disk seeks for each of those commits. A remote client needs more
+ * bytes to fill its link. */
+#define LOCAL_GET_BYTES ((uint64_t)14 << 20)
 
 static const struct {
     const char *action, *done;
@@ -388,6 +391,9 @@ void transfer_start_pool(struct transfer *t, transfer_work *work, void *ctx) {
                                                      .ctx = ctx});
     if (t->source_side.tree->is_scratch || t->target_side.tree->is_scratch) {
         t->pool.workers_max = MIN(t->pool.workers_max, SCRATCH_WORKERS);
+    }
+    if (restores && side->tree->swarm && !side->tree->swarm->remote) {
+        t->pool.bytes_max = MIN(t->pool.bytes_max, LOCAL_GET_BYTES);
     }
 }
 

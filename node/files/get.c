@@ -27,7 +27,7 @@
 #define TAKEN_SIZE_MIN (CHUNK_PLAIN_MAX / 2) /* a shorter chunk may fill only a small part of its buffer */
 #define GET_PIN_TRIES 3                      /* a name may change faster than it can be pinned */
 #define GET_STALL_MS 50
-#define GET_UNPINNED_MS 100
+#define GET_UNPINNED_MS 500 /* A hard disk takes a few hundred for the reads of several gets. */
 #define UNPINNED_SLOTS_OF(slots) ((slots)*2 / 3)
 
 enum get_state { GET_NAMING, GET_READING, GET_OVER };
