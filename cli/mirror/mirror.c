@@ -230,6 +230,8 @@ void mirror_step(struct mirror *mirror, int interrupt_fd) {
     mirror_unlock(mirror);
     if (is_due) {
         run_pass(mirror, &batch, interrupt_fd);
+    } else if (mirror->two_way) {
+        two_way_rest(mirror->two_way);
     }
     /* A bookmark that has revealed a rollback is stored only with its halt. */
     if (!mirror->two_way && sys_boot_ms() >= mirror->saved_ms + SAVE_MS && !mirror->pair.is_rolled_back) {

@@ -42,7 +42,7 @@ struct two_way {
     struct key_set failed_large;
     uint64_t retry_ms, backoff_ms; /* of those */
     struct two_way_counts counts;  /* of a single run */
-    struct shoal *spare;           /* the handle of the last pass, or NULL */
+    struct shoal *spare;           /* the handle of the last pass, or NULL; no large pass uses it */
     uint64_t spare_until_ms;
     struct json_writer json;
 };

@@ -395,6 +395,13 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     return has_failed ? CLI_FAILED : exit_code;
 }
 
+void two_way_rest(struct two_way *sync) {
+    if (sys_boot_ms() >= sync->spare_until_ms) {
+        shoal_close(sync->spare);
+        sync->spare = NULL;
+    }
+}
+
 int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks) {
     bool is_heavy = false;
     CHECK(pthread_mutex_lock(&sync->mutex) == 0);

@@ -21,6 +21,8 @@ int two_way_run_once(struct two_way *sync);
 /* Runs one pass of a watcher, like tree_sync. Large files continue in a thread of their own, which calls `again` and
  * `copied` later, and which `interrupt_fd` ends. */
 int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks);
+/* For the thread of the passes: closes an idle connection, whose keepalives would cost traffic. */
+void two_way_rest(struct two_way *sync);
 void two_way_wait(struct two_way *sync); /* for those threads */
 void two_way_close(struct two_way *sync);
 
