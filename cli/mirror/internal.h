@@ -67,7 +67,7 @@ void mirror_unlock(struct mirror *mirror);
 void mirror_mark(struct mirror *mirror, enum mark_kind kind, const char *path);
 void mirror_confirm(struct mirror *mirror, uint64_t time_ms);
 void mirror_confirm_folder(struct mirror *mirror, uint64_t time_ms);
-/* Whether rare confirmations suffice for now. */
+/* Whether rare confirmations suffice, because nothing waits for one. */
 bool mirror_may_rest(struct mirror *mirror);
 
 /* These mark the changes of a tree until the mirror stops. They return an exit code, which is an error only if

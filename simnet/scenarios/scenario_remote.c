@@ -213,7 +213,8 @@ void scenario_remote_held(struct script *s) {
         fixture_end(d);
         return;
     }
-    struct sim_driver *c = remote_client(d, log_in(d, "laptop", ""), 1);
+    const struct login *login = log_in(d, "laptop", "");
+    struct sim_driver *c = remote_client(d, login, 1);
     struct client_op *held = await_change(d, c);
     const uint64_t connections = client_connections(sim_driver_client(c));
     fixture_pause_one(d, 1, 30000);
@@ -224,7 +225,8 @@ void scenario_remote_held(struct script *s) {
     script_expect(s, client_connections(sim_driver_client(c)) > connections, "the client stays with a silent node");
     script_expect(s, fixture_run_until(d, 30000, has_ended, held), "the wait does not end");
 
-    c = remote_client(d, log_in(d, "desktop", ""), 2);
+    fixture_run_for(d, 30000);
+    c = remote_client(d, login, 2);
     (void)fixture_run_until(d, 3000, has_ended, await_change(d, c));
     fixture_pause_one(d, 2, 30000);
     struct client_op *other = start(c, &(const struct client_message){.kind = CLIENT_WHOAMI}, NULL);
