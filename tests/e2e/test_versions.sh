@@ -178,7 +178,7 @@ photos/" ] || fail "buckets: $(shoal ls /)"
 shoal bucket create counted layout=fs || fail "cannot create a file system"
 shoal put first counted/folder/file
 shoal bucket stat counted | grep -q '^holds  *2 files and directories,' || fail "counted: $(shoal bucket stat counted)"
-shoal bucket stat counted | grep -q '^keeps  *all old versions, each for 30d$' || fail "counted: $(shoal bucket stat counted)"
+shoal bucket stat counted | grep -q '^keeps  *all old versions, each for 1h$' || fail "counted: $(shoal bucket stat counted)"
 shoal bucket create archive versions=3 || fail "cannot create a bucket"
 shoal bucket create archive versions=3 2>/dev/null && fail "a bucket is created twice"
 shoal bucket create terms versions=5 keep=2h
