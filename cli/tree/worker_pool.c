@@ -84,6 +84,10 @@ static void run(struct pool_worker *worker, void *item) {
 static void *worker_main(void *arg) {
     struct pool_worker *worker = arg;
     struct worker_pool *pool = worker->pool;
+    if (worker->shoal != pool->workers[0].shoal) {
+        /* Until a handle knows the node's features, each put would need a lookup. The job reports a failure. */
+        (void)shoal_finish(shoal_connect(worker->shoal));
+    }
     for (struct pool_job job = take(pool); job.item; job = take(pool)) {
         run(worker, job.item);
         pthread_mutex_lock(&pool->lock);
