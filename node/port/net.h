@@ -127,7 +127,8 @@ void net_set_read_limit(struct net_conn *c, size_t most);
  * to net_set_bulk wait for it, and they keep a small share however much the others send. */
 void net_set_send_rate(struct net *n, uint64_t rate);
 void net_set_bulk(struct net_conn *c);
-/* Replaces NET_STALL_MS on a connected PEER connection whose other end may stop reading for longer than that. */
+/* Replaces NET_STALL_MS on a connected PEER connection whose other end may stop reading for longer than that. Its
+ * keepalives become rarer in proportion. */
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms);
 /* Sends the queued bytes and then closes. It stops sending after one second without progress, or ten in total. */
 void net_close(struct net_conn *c);

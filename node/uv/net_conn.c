@@ -13,7 +13,7 @@
 #include "node/system/sockets.h"
 #include "node/uv/net_internal.h"
 
-#define KEEPALIVE_S 1
+#define KEEPALIVE_SHARE 4 /* of the stall limit passes in silence before the first keepalive */
 /* fits a typical response, in a size that the allocator caches */
 #define SEGMENT_SMALL (1000 - sizeof(struct net_segment))
 #define SEGMENT_LARGE (64 * 1024 - sizeof(struct net_segment))
@@ -646,19 +646,19 @@ uint32_t net_round_trip_us(const struct net_conn *c) {
 /* --- opening and closing ---------------------------------------------------------------------------------------- */
 
 /*
- * Sends TCP keepalives after a second of silence, and then every second (RFC 1122 §4.2.3.6). The user timeout (RFC
- * 5482) ends the connection if they are not acknowledged.
+ * Sends a TCP keepalive on a silent connection, and repeats it every second until it is acknowledged (RFC 1122
+ * §4.2.3.6). The user timeout (RFC 5482) ends the connection otherwise.
  */
-static void watch_other_end(struct net_conn *c) {
-    const int fd = net_fd_of(&c->handle.base), interval_s = KEEPALIVE_S;
-    uv_tcp_keepalive(&c->handle.tcp, 1, KEEPALIVE_S);
-    sys_tcp_set_stall_ms(fd, NET_STALL_MS);
+static void watch_other_end(struct net_conn *c, uint32_t stall_ms) {
+    const int fd = net_fd_of(&c->handle.base), interval_s = 1;
+    uv_tcp_keepalive(&c->handle.tcp, 1, MAX(stall_ms / KEEPALIVE_SHARE / 1000, 1));
+    sys_tcp_set_stall_ms(fd, stall_ms);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
 }
 
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) {
     CHECK(c->magic == CONN_MAGIC && c->kind == NET_PEER);
-    sys_tcp_set_stall_ms(net_fd_of(&c->handle.base), stall_ms);
+    watch_other_end(c, stall_ms);
 }
 
 /*
@@ -667,7 +667,7 @@ void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) {
 void conn_opened(struct net_conn *c) {
     if (c->kind == NET_PEER) {
         uv_tcp_nodelay(&c->handle.tcp, 1);
-        watch_other_end(c);
+        watch_other_end(c, NET_STALL_MS);
     }
     if (c->state == CONN_CONNECTING) {
         conn_set_state(c, CONN_OPEN);

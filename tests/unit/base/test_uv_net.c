@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +19,7 @@
 
 #include "crypto/errors.h"
 #include "node/port/clock.h"
+#include "node/uv/net_internal.h"
 #include "node/uv/uv_world.h"
 #include "tests/unit/test.h"
 #include "tests/unit/net_ends.h"
@@ -117,6 +119,24 @@ TEST(sends_of_one_loop_iteration_leave_together, set_up, tear_down) {
     RUN(f, server->received == 20000);
     assert_in_range(server->receives, 1, 10);
     assert_int_equal(client->drains, 1);
+}
+
+static int tcp_option(const struct end *e, int name) {
+    int value = -1;
+    socklen_t size = sizeof(value);
+    assert_int_equal(getsockopt(net_fd_of(&e->conn->handle.base), IPPROTO_TCP, name, &value, &size), 0);
+    return value;
+}
+
+TEST(a_longer_stall_limit_makes_keepalives_rarer, set_up, tear_down) {
+    struct fixture *f = *state;
+    struct end *client, *server;
+    listen_peer(f, STAY_QUIET);
+    pair(f, &client, &server);
+    assert_int_equal(tcp_option(server, TCP_KEEPIDLE), 1);
+    net_set_stall_ms(server->conn, 60000);
+    assert_int_equal(tcp_option(server, TCP_KEEPIDLE), 15);
+    assert_int_equal(tcp_option(server, TCP_KEEPINTVL), 1);
 }
 
 TEST(a_local_socket_is_for_its_owner_alone, set_up, tear_down) {
