@@ -21,7 +21,7 @@
  * of a whole listing. */
 #define LISTED_PER_LOOKUP 16
 #define MANY_PATHS_MIN 64
-#define HANDLE_MS 5000 /* An idle connection costs a keepalive each second. */
+#define HANDLE_MS 30000 /* A router may forget an older connection without notice. */
 
 struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks) {
     struct two_way_pass *pass = calloc(1, sizeof(*pass));

@@ -21,7 +21,7 @@ int two_way_run_once(struct two_way *sync);
 /* Runs one pass of a watcher, like tree_sync. Large files continue in a thread of their own, which calls `again` and
  * `copied` later, and which `interrupt_fd` ends. */
 int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks);
-/* For the thread of the passes: closes an idle connection, whose keepalives would cost traffic. */
+/* For the thread of the passes: closes a connection that no pass may use any more. */
 void two_way_rest(struct two_way *sync);
 void two_way_wait(struct two_way *sync); /* for those threads */
 void two_way_close(struct two_way *sync);
