@@ -194,16 +194,18 @@ void scenario_remote_nearest(struct script *s) {
     fixture_end(d);
 }
 
-static struct client_op *await_change(struct sim_fixture *d, struct sim_driver *c) {
-    uint8_t cursor[CHANGED_CURSOR_SIZE] = {0};
-    struct client_message request = {.kind = CLIENT_CHANGED,
-                                     .u.ls = {.prefix = client_text_of("quiet/"), .cursor = {cursor, sizeof(cursor)}}};
+/* Returns a request that the node holds, because nothing changes. */
+static const struct client_message *held_request(struct sim_fixture *d, struct sim_driver *c) {
+    uint8_t *cursor = fixture_alloc(d, CHANGED_CURSOR_SIZE);
+    struct client_message *request = fixture_alloc(d, sizeof(*request));
     const struct client_message *m;
-    if (client_call_next(run(d, c, &request, NULL), &m, NULL) == 0) {
-        memcpy(cursor, m->u.changed.cursor.bytes, sizeof(cursor));
+    *request = (struct client_message){
+        .kind = CLIENT_CHANGED, .u.ls = {.prefix = client_text_of("quiet/"), .cursor = {cursor, CHANGED_CURSOR_SIZE}}};
+    if (client_call_next(run(d, c, request, NULL), &m, NULL) == 0) {
+        memcpy(cursor, m->u.changed.cursor.bytes, CHANGED_CURSOR_SIZE);
     }
-    request.u.ls.wait_ms = CHANGED_WAIT_MAX_MS;
-    return client_file_request(sim_driver_client(c), NULL, &request, NULL);
+    request->u.ls.wait_ms = CHANGED_WAIT_MAX_MS;
+    return request;
 }
 
 /* Without a PING, a client keeps its connection to a node that pauses. */
@@ -215,19 +217,23 @@ void scenario_remote_held(struct script *s) {
     }
     const struct login *login = log_in(d, "laptop", "");
     struct sim_driver *c = remote_client(d, login, 1);
-    struct client_op *held = await_change(d, c);
+    const struct client_message *request = held_request(d, c);
+    struct client_op *held = client_file_request(sim_driver_client(c), NULL, request, NULL);
     const uint64_t connections = client_connections(sim_driver_client(c));
     fixture_pause_one(d, 1, 30000);
     (void)fixture_run_until(d, CHANGED_WAIT_MAX_MS, has_ended, held);
     script_expect(s, client_connections(sim_driver_client(c)) == connections,
                   "the client has not awaited the response");
+    client_op_free(held); /* A program with a short timeout begins again. */
+    held = client_file_request(sim_driver_client(c), NULL, request, NULL);
     (void)fixture_run_until(d, 6000, has_ended, held);
     script_expect(s, client_connections(sim_driver_client(c)) > connections, "the client stays with a silent node");
     script_expect(s, fixture_run_until(d, 30000, has_ended, held), "the wait does not end");
 
     fixture_run_for(d, 30000);
     c = remote_client(d, login, 2);
-    (void)fixture_run_until(d, 3000, has_ended, await_change(d, c));
+    held = client_file_request(sim_driver_client(c), NULL, held_request(d, c), NULL);
+    (void)fixture_run_until(d, 3000, has_ended, held);
     fixture_pause_one(d, 2, 30000);
     struct client_op *other = start(c, &(const struct client_message){.kind = CLIENT_WHOAMI}, NULL);
     script_expect(s, fixture_run_until(d, 6000, has_ended, other), "a held request delays the failover of another");

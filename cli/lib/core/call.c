@@ -448,7 +448,7 @@ static void send_request(struct client_call *call) {
     if (call->params.is_paced && call->op.client->remote && channel->conn->protocol >= SOCKET_PROTOCOL_KINDS) {
         channel->paced_bytes = call->body.size;
     }
-    channel->held_until_ms = call->params.held_ms > 0 ? call->opened_ms + call->params.held_ms : 0;
+    channel->held_ms = call->params.held_ms;
     client_channel_open(channel, open, call->kind, has_stream, &call->request);
 }
 

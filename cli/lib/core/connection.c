@@ -39,8 +39,8 @@ static uint64_t liveness_ms(const struct client *client) {
 
 /* An idle watcher would otherwise spend half of its traffic on PINGs. */
 static uint64_t ping_due_ms(const struct client_conn *conn) {
-    const uint64_t held_until_ms = conn->open_count == 1 ? conn->open[0]->held_until_ms : 0;
-    return MAX(conn->received_ms, held_until_ms) + PING_AFTER_MS;
+    const uint64_t held_ms = conn->open_count == 1 ? conn->open[0]->held_ms : 0;
+    return conn->received_ms + held_ms + PING_AFTER_MS;
 }
 
 /* Sends a PING if a connection with open requests has been silent. Fails the connection if it has not become ready in

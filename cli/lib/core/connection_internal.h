@@ -39,7 +39,7 @@ struct client_channel {
     uint64_t window, queued, consumed; /* bytes of responses: allowed, in the queue, and not yet returned as credit */
     uint64_t sends_at_ms;              /* by the bandwidth limit */
     uint64_t active_ms;                /* of the last progress in either direction */
-    uint64_t held_until_ms;            /* the node may be silent until then */
+    uint64_t held_ms;                  /* how long the node may hold back its response */
     STAILQ_HEAD(, client_frame) responses;
     TAILQ_ENTRY(client_channel) waiting_link;
 };
