@@ -14,7 +14,7 @@ sync_of() { # DIRECTORY [OPTION...]
 
 found 1 --arcs 4
 mkdir a b
-for name in edited renamed confirmed restored deleted kept; do
+for name in edited renamed confirmed restored pending deleted kept; do
     echo $name >a/$name
 done
 expect 0 "the first machine stores its files" sync_of a
@@ -41,6 +41,10 @@ expect 0 "--restore-held stores the file again" sync_of b --restore-held
 expect 0 "the first machine fetches it" sync_of a
 [ -e a/restored ] || fail "the file has not returned"
 
+rm a/pending
+expect 0 "a last deletion reaches the old swarm" sync_of a
+expect 1 "it is held before the upgrade" sync_of b
+
 is_finalized() {
     shoal 1 upgrade --json | jq -e '.active >= 14' >/dev/null
 }
@@ -48,6 +52,8 @@ SHOAL=$new
 stop_node 1
 start 1
 wait_for 90 "the upgrade is finalized" is_finalized
+expect 1 "the upgrade ends no hold" sync_of b
+expect 0 "--allow-empty does" sync_of b --allow-empty
 rm a/deleted
 expect 0 "a deletion reaches the upgraded swarm" sync_of a
 expect 0 "it is not held" sync_of b
