@@ -33,6 +33,14 @@ names_mtu() { # N
     grep -q MTU "$work/$1.log" || status_has "$1" '^degraded.*loses large messages.*MTU'
 }
 
+# Node 3 has the lower MTU, so node 4 can fetch its chunks from there. Only further traffic then shows the fault.
+is_noticed() {
+    grep -q 'node 4 connects' "$work/1.log" && return
+    store_file more
+    sleep 2
+    false
+}
+
 add_internet 2>/dev/null || skip 'network namespaces need root'
 for n in 1 2 3 4; do
     # Packets that await segmentation would pass any MTU.
@@ -56,6 +64,7 @@ join 4 1
 await_healthy 1 4
 narrow_port 4
 store_file new
+wait_for 180 "the warning about node 4" is_noticed
 must_be_replaced 'loses large messages.*MTU' 0
 kill_nodes 3
 must_be_same 2 files/old "$work/old"
