@@ -2,7 +2,7 @@
  *
  *   try the known leader ──response──▶ done
  *      │ not leader, or moved: learn the route and retry
- *      │ busy: retry after a pause, or when a younger proposal has succeeded
+ *      │ busy: retry after a pause, or when the retry of another proposal of this node has succeeded
  *      │ unreachable or timed out: forget the leader, and try the next candidate after a pause
  *      │   (a leader that steps down also returns a timeout; the attempt may have succeeded)
  *      │ its node is suspected, or a newer leader is known: retry elsewhere at once
