@@ -18,6 +18,8 @@ bool base_file_write(int directory, const char *file, struct sync_base *base);
 
 /* base_path.c: writes the path of the pair's file, or "" if there is no state directory. */
 void base_path_find(const struct tree *source, const struct tree *target, char out[PATH_MAX]);
+/* Whether a path within a tree, such as a home directory, is that of a base or of its temporary file. */
+bool base_path_is_base(const char *path);
 /* Records a local target. The first time, it removes the files of the deleted directories of that file system. */
 void base_path_note_target(const char *file, const char *directory, struct sync_base *base);
 

@@ -10,8 +10,11 @@
 #include "cli/term/state_home.h"
 #include "cli/tree/base_file.h"
 #include "cli/tree/scan.h"
+#include "crypto/prefix.h"
 #include "node/system/paths.h"
 #include "node/system/system.h"
+
+#define BASE_FOLDER_PATH "shoal/mirrors/"
 
 /* Adds the components from last to first. The result is the same before and after the directory is created. */
 static void add_directory(struct digest_state *key, const char *directory) {
@@ -72,6 +75,16 @@ void base_path_find(const struct tree *source, const struct tree *target, char o
     char name[HEX_SIZE(DIGEST_SIZE)];
     format_file_name(source, target, name);
     state_home_find("mirrors", name, BASE_SUFFIX, out);
+}
+
+bool base_path_is_base(const char *path) {
+    const char *folder = strstr(path, BASE_FOLDER_PATH);
+    if (!folder) {
+        return false;
+    }
+    const char *name = folder + strlen(BASE_FOLDER_PATH);
+    const size_t digits = strspn(name, "0123456789abcdef");
+    return digits == 2 * (size_t)DIGEST_SIZE && starts_with(name + digits, BASE_SUFFIX);
 }
 
 /* A directory on an unmounted disk is missing too, but the nearest one above it is then on another file system. */

@@ -113,6 +113,7 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
     if (is_source(side)) {
         scan.defers_xattrs = !options->plan.skip_unchanged;
         scan.accepts_vanished = options->plan.skip_unchanged;
+        scan.omits_bases = options->plan.skip_unchanged;
         scan.drops_acls = !options->policy.xattrs;
     } else {
         scan.removes_abandoned = !options->dry_run;

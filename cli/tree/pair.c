@@ -33,6 +33,9 @@ void pair_open(struct tree_pair *pair, struct pair_mode mode, struct tree_option
     options->pair = pair;
 
     base_path_find(source, target, pair->file);
+    if (!source->swarm && !options->dry_run && pair->file[0] != '\0' && access(source->root, F_OK) == 0) {
+        (void)sys_make_parents(pair->file, 0700); /* They may be part of the source, so they precede its listing. */
+    }
     base_file_load(pair->file, &pair->past.base);
     if (pair->past.base.is_corrupt && !(mode.is_mirror && source->swarm)) { /* That mirror prints an error. */
         cli_warning("%s is corrupt, so this run knows nothing of earlier ones, and cannot notice a rollback",

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/tree/base_file.h"
 #include "cli/tree/digest_file.h"
 #include "cli/term/interrupt.h"
 #include "cli/tree/file_time.h"
@@ -75,6 +76,9 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
     struct stat st;
     (void)snprintf(path, sizeof(path), "%s%s%s", above->path, above->path[0] != '\0' ? "/" : "", name);
     if (params->removes_abandoned && temp_file_remove_abandoned(at, name)) {
+        return;
+    }
+    if (params->omits_bases && base_path_is_base(path)) {
         return;
     }
     if (params->only_stored && !find_stored(params, path)) {

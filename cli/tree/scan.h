@@ -20,6 +20,7 @@ struct scan_params {
     bool defers_xattrs;     /* those of regular files are read when the file is open, which is cheaper */
     bool accepts_vanished;  /* a directory that is removed during the scan is no error */
     bool removes_abandoned; /* the temporary files of killed downloads */
+    bool omits_bases;       /* those of syncs, which change with every run */
     bool one_file_system;
     size_t count_max; /* the listing ends early with this many entries, unless it is 0 */
     int interrupt_fd;

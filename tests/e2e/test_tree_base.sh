@@ -65,3 +65,12 @@ for i in 1 2 3; do
 done
 [ "$(find "$XDG_STATE_HOME" -type f | wc -l)" -eq $((before + 1)) ] || fail "temporary targets leave their state behind"
 ok "only the state of the last temporary target stays"
+
+mkdir home
+echo text >home/letter
+export XDG_STATE_HOME="$work/home/.local/state"
+syncs "a home directory, which gets the base" '.stored == 1' home home/
+expect 0 "passes its check" shoal 1 check home home/
+syncs "and is unchanged in the next run" '.stored == 0' home home/
+rm home/letter
+refused 1 'has no files' "a source with only a base is empty" shoal 1 sync --delete home home/
