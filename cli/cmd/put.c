@@ -432,7 +432,7 @@ static uint64_t put_source_bytes(void *ctx, size_t index) {
     return (uint64_t)st.st_size;
 }
 
-static void put_source_store(void *ctx, struct pool_worker *worker, size_t index) {
+static int put_source_store(void *ctx, struct pool_worker *worker, size_t index) {
     struct put_series *series = ctx;
     struct put_source *source = &series->sources[index];
     source->shoal = worker->shoal;
@@ -442,6 +442,7 @@ static void put_source_store(void *ctx, struct pool_worker *worker, size_t index
     } else {
         source->exit_code = put_file(series, source, worker->block, NULL);
     }
+    return source->exit_code;
 }
 
 static void put_note_exit(struct put *p, int exit_code) {
@@ -498,7 +499,7 @@ static void put_series_store(struct put_series *series, size_t count) {
     struct pool_worker worker = {.block = malloc(UPLOAD_BLOCK)};
     CHECK(worker.block);
     for (size_t i = 0; i < count; i++) {
-        put_source_store(series, &worker, i);
+        (void)put_source_store(series, &worker, i);
         put_source_report(series, i);
     }
     free(worker.block);

@@ -37,7 +37,7 @@ static int run_job(void *ctx, struct pool_worker *worker, void *item) {
     FILE *errors = open_memstream(&job->errors, &job->errors_size);
     CHECK(errors);
     cli_redirect_errors(errors);
-    jobs->params->work(jobs->params->ctx, worker, (size_t)(job - jobs->all));
+    pool_note_exit(worker->pool, jobs->params->work(jobs->params->ctx, worker, (size_t)(job - jobs->all)));
     cli_redirect_errors(NULL);
     CHECK(fclose(errors) == 0);
 

@@ -11,8 +11,8 @@ struct ordered_jobs_params {
     struct progress *progress;
     size_t count;
     uint64_t (*bytes)(void *ctx, size_t index); /* that a job will move */
-    /* Runs a job, and prints only with cli_error and its siblings. */
-    void (*work)(void *ctx, struct pool_worker *worker, size_t index);
+    /* Runs a job, and prints only with cli_error and its siblings. Returns an exit code. */
+    int (*work)(void *ctx, struct pool_worker *worker, size_t index);
     /* Is called for each job in turn, after its errors are printed. */
     void (*report)(void *ctx, size_t index);
     void *ctx;

@@ -69,6 +69,15 @@ static void drop(const struct worker_pool *pool, void *job) {
     }
 }
 
+void pool_note_exit(struct worker_pool *pool, int exit_code) {
+    if (exit_code != CLI_UNAVAILABLE && exit_code != CLI_UNSURE) {
+        return;
+    }
+    pthread_mutex_lock(&pool->lock);
+    pool->has_met_outage = true;
+    pthread_mutex_unlock(&pool->lock);
+}
+
 static void run(struct pool_worker *worker, void *item) {
     struct worker_pool *pool = worker->pool;
     if (has_given_up(pool)) {
@@ -76,6 +85,7 @@ static void run(struct pool_worker *worker, void *item) {
         return;
     }
     const int exit_code = pool->params.work(pool->params.ctx, worker, item);
+    pool_note_exit(pool, exit_code);
     if (exit_code != CLI_DONE && !interrupt_came(pool->params.interrupt_fd)) {
         check_connection(worker);
     }
@@ -164,11 +174,11 @@ static int add_worker(struct worker_pool *pool, uint64_t earlier_bytes) {
  */
 static int admit(struct worker_pool *pool, struct pool_job job) {
     pthread_mutex_lock(&pool->lock);
-    while (pool->bytes + job.bytes > pool->bytes_max) {
+    while (!pool->has_met_outage && pool->bytes + job.bytes > pool->bytes_max) {
         pthread_cond_wait(&pool->has_bytes, &pool->lock);
     }
     const bool has_idle_worker = pool->count + pool->running < pool->worker_count;
-    const uint64_t earlier_bytes = pool->bytes;
+    const uint64_t earlier_bytes = pool->has_met_outage ? 0 : pool->bytes;
     pthread_mutex_unlock(&pool->lock);
     if (has_idle_worker || pool->worker_count >= pool->workers_max) {
         return CLI_DONE;

@@ -44,6 +44,7 @@ struct worker_pool {
     uint32_t first, count;
     uint32_t running;
     uint64_t bytes, bytes_max; /* of the queued and the running jobs */
+    bool has_met_outage;       /* bytes_max no longer applies */
     bool over;                 /* no more jobs will be submitted */
     int gave_up;               /* the exit code, once the node is unreachable or the user has interrupted */
     uint64_t failed;
@@ -56,6 +57,9 @@ void pool_start(struct worker_pool *pool, const struct pool_params *params);
 bool pool_submit(struct worker_pool *pool, void *job);
 /* The same for a job that moves so many bytes. It also blocks until they fit into the limit, which any two jobs do. */
 bool pool_submit_transfer(struct worker_pool *pool, void *job, uint64_t bytes);
+/* Lifts that limit if a job's exit code shows an outage, because all other files would wait for their timeouts in
+ * pairs. The pool calls it for the result of `work`. */
+void pool_note_exit(struct worker_pool *pool, int exit_code);
 /* Waits for all jobs. Returns CLI_DONE, CLI_FAILED if a job failed, or the exit code with which the pool gave up. */
 int pool_finish(struct worker_pool *pool);
 

@@ -64,6 +64,26 @@ TEST(a_bandwidth_limit_admits_the_bytes_of_one_second) {
     assert_int_equal(run_jobs(MIB / 4, MIB, 4), 4);
 }
 
+static int fail_first_job(void *ctx, struct pool_worker *worker, void *job) {
+    if (job != ctx) {
+        pool_note_exit(worker->pool, CLI_UNAVAILABLE);
+        return CLI_DONE;
+    }
+    return wait_for_others(ctx, worker, job);
+}
+
+TEST(an_outage_lifts_the_limit) {
+    struct crowd c = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER, .fitting = 10};
+    int first;
+    pool_start(&c.pool, &(const struct pool_params){.interrupt_fd = -1, .work = fail_first_job, .ctx = &c});
+    assert_true(pool_submit_transfer(&c.pool, &first, POOL_BYTES_MAX));
+    for (unsigned i = 0; i < c.fitting; i++) {
+        assert_true(pool_submit_transfer(&c.pool, &c, POOL_BYTES_MAX));
+    }
+    assert_int_equal(pool_finish(&c.pool), CLI_DONE);
+    assert_true(c.most_admitted >= c.fitting);
+}
+
 static int interrupt(void *ctx, struct pool_worker *worker, void *job) {
     const int *fds = ctx;
     (void)worker, (void)job;
