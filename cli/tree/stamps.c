@@ -89,13 +89,20 @@ void stamps_mark(const struct plan_input *in) {
 }
 
 bool stamps_show_restore(const struct plan_input *in, const struct tree_plan *plan) {
-    uint64_t recreated = 0;
+    uint64_t recreated = 0, imported_ms = 0;
     if (!in->past->is_mirror || in->past->recent.has_compared || in->options->direction != PLAN_STORE) {
         return false;
     }
+    if (!base_has(&in->past->base, BASE_COMPARED, true)) {
+        return false; /* The mirror is new, and has only the stamps of single runs. */
+    }
+    (void)base_get(&in->past->base, BASE_COMPARED, true, &imported_ms, sizeof(imported_ms));
     for (size_t i = 0; i < in->source->count; i++) {
         const struct tree_entry *entry = in->source->all[i];
-        recreated += entry->plan.taken && entry->history == HISTORY_OTHER_SOURCE && !entry->plan.changes;
+        if (entry->plan.taken && entry->history == HISTORY_OTHER_SOURCE && !entry->plan.changes) {
+            /* A mirror of 0.7.0 has copied edits after that time, and left no stamps. */
+            recreated += imported_ms == 0 || entry->counterpart->stored_ms < imported_ms;
+        }
     }
     return recreated > plan->selected / 2;
 }

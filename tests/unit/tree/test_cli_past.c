@@ -137,6 +137,36 @@ TEST(a_source_that_is_being_restored_is_held) {
     end(&c);
 }
 
+TEST(a_new_mirror_takes_no_source_for_restored) {
+    struct sync_case c;
+    begin(&c, PLAN_STORE, true);
+    c.past.is_mirror = false;
+    assert_string_equal(run(&c, "abcdefghij", "abcdefghij"), "");
+    c.past.is_mirror = true;
+    c.past.recent = (struct recent_passes){0};
+    prepare(&c, "abcdef", "abcdefghij");
+    for (size_t i = 1; i < c.source.count; i++) {
+        c.source.all[i]->inode++;
+    }
+    assert_string_equal(decide(&c), "ghij");
+    end(&c);
+}
+
+TEST(edits_that_an_older_mirror_has_copied_are_no_restore) {
+    for (int is_copied = 0; is_copied <= 1; is_copied++) {
+        struct sync_case c;
+        begin(&c, PLAN_STORE, true);
+        base_put(&c.past.base, BASE_COMPARED, true, &(const uint64_t){1000}, sizeof(uint64_t));
+        prepare(&c, "abcdef", "abcdefghij");
+        for (size_t i = 1; i < c.source.count; i++) {
+            c.source.all[i]->ctime_ns = 2000000000;
+            c.target.all[i]->stored_ms = is_copied ? 3000 : 500;
+        }
+        assert_string_equal(decide(&c), is_copied ? "ghij" : "");
+        end(&c);
+    }
+}
+
 TEST(the_files_of_a_missing_disk_are_held_although_its_mount_point_has_a_file) {
     struct sync_case c;
     begin(&c, PLAN_STORE, true);
