@@ -10,7 +10,7 @@
 
 /* The numbers are stored. A key is 0, a base_path_key, or the first 8 bytes of a swarm's id. */
 enum base_kind {
-    BASE_DIRECTORY,      /* the absolute path of a local target, with its final zero */
+    BASE_DIRECTORY,      /* the absolute path of the local side, preferably the target, with its final zero */
     BASE_DEVICE,         /* its file system */
     BASE_COMPARED,       /* a single run (key 0) or a mirror (1) has compared the whole trees; if 0.7.0 has, its time */
     BASE_STAMPS,         /* for a path: its source and its copy when they were last equal */

@@ -20,8 +20,8 @@ bool base_file_write(int directory, const char *file, struct sync_base *base);
 void base_path_find(const struct tree *source, const struct tree *target, char out[PATH_MAX]);
 /* Whether a path within a tree, such as a home directory, is that of a base or of its temporary file. */
 bool base_path_is_base(const char *path);
-/* Records a local target. The first time, it removes the files of the deleted directories of that file system. */
-void base_path_note_target(const char *file, const char *directory, struct sync_base *base);
+/* Records the local side. The first time, it removes the files of the deleted directories of that file system. */
+void base_path_note_directory(const char *file, const char *directory, struct sync_base *base);
 
 /* base_import.c: adds what releases up to 0.7.0 have kept in separate files. If `moves`, it then saves the base, and
  * removes those files. */

@@ -11,10 +11,13 @@
 #include "cli/tree/base_file.h"
 #include "cli/tree/scan.h"
 #include "crypto/prefix.h"
+#include "node/base/time_units.h"
 #include "node/system/paths.h"
 #include "node/system/system.h"
 
 #define BASE_FOLDER_PATH "shoal/mirrors/"
+/* A new pair reads no older base, because dated folders leave one each day. */
+#define RECENT_MS (8 * 86400 * MS_PER_SECOND)
 
 /* Adds the components from last to first. The result is the same before and after the directory is created. */
 static void add_directory(struct digest_state *key, const char *directory) {
@@ -106,10 +109,16 @@ static bool is_abandoned(const char *file, uint64_t device) {
     base_file_load(file, &base);
     const char *path = base_text(&base, BASE_DIRECTORY, 0);
     const bool is_here = path && base_get(&base, BASE_DEVICE, 0, &known, sizeof(known)) && known == device;
-    const bool matters = base_count(&base, BASE_MIRRORED_SWARM) + base_count(&base, BASE_HELD) > 0;
+    const bool is_of_mirror = base_has(&base, BASE_MIRRORED_SWARM, 0) || base_has(&base, BASE_COMPARED, true);
+    const bool matters = is_of_mirror || base_count(&base, BASE_HELD) + base_count(&base, BASE_HOLDS_ALL) > 0;
     const bool is_gone = is_here && !matters && is_deleted(path, device);
     base_release(&base);
     return is_gone;
+}
+
+static bool is_recent(const char *file) {
+    struct stat st;
+    return stat(file, &st) == 0 && (uint64_t)st.st_mtime * MS_PER_SECOND + RECENT_MS > sys_wall_ms();
 }
 
 static void remove_abandoned(const char *own_file, uint64_t device) {
@@ -121,7 +130,7 @@ static void remove_abandoned(const char *own_file, uint64_t device) {
     (void)scan_names(fd, &names);
     for (size_t i = 0; i < names.count; i++) {
         (void)snprintf(file, sizeof(file), "%s/%s", folder, names.all[i]->path);
-        if (strstr(names.all[i]->path, BASE_SUFFIX) && is_abandoned(file, device)) {
+        if (strstr(names.all[i]->path, BASE_SUFFIX) && is_recent(file) && is_abandoned(file, device)) {
             (void)unlink(file);
         }
     }
@@ -129,7 +138,7 @@ static void remove_abandoned(const char *own_file, uint64_t device) {
     sys_close(fd);
 }
 
-void base_path_note_target(const char *file, const char *directory, struct sync_base *base) {
+void base_path_note_directory(const char *file, const char *directory, struct sync_base *base) {
     char path[PATH_MAX];
     struct stat st;
     if (file[0] == '\0' || !realpath(directory, path) || stat(path, &st) != 0) {

@@ -53,8 +53,9 @@ bool pair_save(struct tree_pair *pair) {
 }
 
 void pair_close(struct tree_pair *pair) {
-    if (!pair->target->swarm && !pair->options->dry_run) {
-        base_path_note_target(pair->file, pair->target->root, &pair->past.base);
+    const struct tree *local = pair->target->swarm ? pair->source : pair->target;
+    if (!local->swarm && !pair->options->dry_run) {
+        base_path_note_directory(pair->file, local->root, &pair->past.base);
     }
     (void)pair_save(pair);
     base_release(&pair->past.base);

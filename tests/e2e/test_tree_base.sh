@@ -64,7 +64,14 @@ for i in 1 2 3; do
     rm -r "temporary-$i"
 done
 [ "$(find "$XDG_STATE_HOME" -type f | wc -l)" -eq $((before + 1)) ] || fail "temporary targets leave their state behind"
-ok "only the state of the last temporary target stays"
+for i in 1 2 3; do
+    mkdir "source-$i"
+    echo "$i" >"source-$i/file"
+    must sync "source-$i" uploads/
+    rm -r "source-$i"
+done
+[ "$(find "$XDG_STATE_HOME" -type f | wc -l)" -eq $((before + 1)) ] || fail "temporary sources leave their state behind"
+ok "only the state of the last temporary directory stays"
 
 mkdir home
 echo text >home/letter

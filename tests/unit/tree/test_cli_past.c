@@ -335,7 +335,7 @@ static void sync_into(const char *name, const char *directory) {
     struct sync_base base;
     base_file_load(path_in(name, file), &base);
     assert_true(sys_make_directory(AT_FDCWD, directory, 0700));
-    base_path_note_target(file, directory, &base);
+    base_path_note_directory(file, directory, &base);
     if (strstr(name, "mirror")) {
         base_put(&base, BASE_MIRRORED_SWARM, 0, "", 0);
     }
