@@ -464,7 +464,8 @@ static void put_source_report(void *ctx, size_t index) {
  * quota. Without a node, each source reports that itself. */
 static struct shoal *put_connect_for_many(const struct put *p, const char *name) {
     struct shoal *shoal = NULL;
-    if (cli_connect(p->options.args, &(const struct cli_connect_params){.quiet = true}, -1, &shoal) != CLI_DONE) {
+    const struct cli_connect_params connect = {.outlasts_restart = true, .quiet = true};
+    if (cli_connect(p->options.args, &connect, -1, &shoal) != CLI_DONE) {
         return NULL;
     }
     if (names_bucket_has_quota(shoal, name)) {

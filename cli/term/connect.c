@@ -20,6 +20,7 @@
 #define BANDWIDTH_MIN 1024
 #define ADVICE_SIZE 1024
 #define RESTART_RETRY_MS 30000
+#define RESTART_WAIT_MS 10000
 #define AWAIT_INTERVAL_MS 250
 
 int cli_report(const struct shoal_op *op, int status) {
@@ -123,6 +124,9 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
                                       .no_thread = how.no_thread, .retry_ms = how.retry_ms, .swarm = args->swarm,
                                       .remote = args->remote, .bandwidth = args->bandwidth, .stale = args->stale),
                         ret_handle);
+    if (rc == 0 && how.outlasts_restart && !args->remote) {
+        shoal_set_gateway(*ret_handle, RESTART_WAIT_MS);
+    }
     if (rc == 0) {
         rc = prepare_handle(*ret_handle, args, interrupt_fd, how.lazy);
     }

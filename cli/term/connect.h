@@ -10,9 +10,10 @@ struct cli_connect_params {
     size_t failover_count;
     uint64_t retry_ms; /* this and the next are as in shoal_open_options */
     bool no_thread;
-    bool any_node; /* unless the user has chosen a node, use all of the system's, as gateways and mounts do */
-    bool lazy;     /* do not connect yet: the command handles an unreachable node itself */
-    bool quiet;    /* do not print the error */
+    bool any_node;         /* unless the user has chosen a node, use all of the system's, as gateways and mounts do */
+    bool outlasts_restart; /* once connected, wait for a local node that is down */
+    bool lazy;             /* do not connect yet: the command handles an unreachable node itself */
+    bool quiet;            /* do not print the error */
 };
 
 /* The option row that limits the bandwidth of each handle from cli_connect. */

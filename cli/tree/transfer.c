@@ -78,7 +78,8 @@ int transfer_connect(struct tree_side *side) {
         return CLI_DONE;
     }
     const struct transfer *t = side->transfer;
-    TRY(cli_connect(side->tree->swarm, NULL, t->interrupt_fd, &side->shoal));
+    const struct cli_connect_params connect = {.outlasts_restart = true};
+    TRY(cli_connect(side->tree->swarm, &connect, t->interrupt_fd, &side->shoal));
     const bool shares_swarm = side == &t->target_side && side->tree->swarm == t->source_side.tree->swarm;
     if (t->options->health.is_checked && !shares_swarm) {
         side->health = shoal_health_check(side->shoal);

@@ -143,7 +143,8 @@ static bool needs_handle(const struct worker_pool *pool, uint64_t earlier_bytes)
 
 /* Only the first worker is needed, so only its failure is reported. */
 static int add_worker(struct worker_pool *pool, uint64_t earlier_bytes) {
-    const struct cli_connect_params connect = {.lazy = pool->worker_count > 0, .quiet = pool->worker_count > 0};
+    const struct cli_connect_params connect = {
+        .outlasts_restart = true, .lazy = pool->worker_count > 0, .quiet = pool->worker_count > 0};
     struct pool_worker *worker = &pool->workers[pool->worker_count];
     struct shoal *shared = pool->worker_count > 0 ? worker[-1].shoal : pool->params.shoal;
     const bool owns = needs_handle(pool, earlier_bytes);
