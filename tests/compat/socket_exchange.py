@@ -73,6 +73,7 @@ COMMANDS = [
     ("shape", "yield", ""),
     ("shape", "lost --record", ""),
     ("shape", "lost --accept", ""),
+    ("shape", "sync --folders files/tree/ new/synced/", ""),
     ("shape", "txn", '{"space": "new", "then": [{"put": "a", "value": "b"}, {"file": "new/txn", "text": "c"}]}'),
 ]
 
