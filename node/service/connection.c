@@ -253,6 +253,17 @@ void connections_close_turned_away(const struct clients *clients) {
     }
 }
 
+bool connections_have_unsent(const struct clients *clients, uint64_t age_ms_max) {
+    const uint64_t now_ms = clock_now_ms(clients->node->clock);
+    const struct connection *c;
+    LIST_FOREACH(c, &clients->connections, clients_link) {
+        if (c->unsent > 0 && now_ms - c->unsent_since_ms < age_ms_max) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool connection_is_idle(const struct connection *c) {
     return !c->plain.channel.request && !c->streams && c->params.transport->unsent(c->params.ctx) == 0;
 }

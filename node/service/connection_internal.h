@@ -52,6 +52,8 @@ void connections_turn_away(const struct clients *clients);
 /* Closes the connections on which a stop has sent a refusal. Their clients expect the node to exit, and send some
  * changes only on a new connection. */
 void connections_close_turned_away(const struct clients *clients);
+/* Whether some connection has unsent responses, and had none less than `age_ms_max` ago. */
+bool connections_have_unsent(const struct clients *clients, uint64_t age_ms_max);
 /* Whether it has no request in progress and no unsent response. */
 bool connection_is_idle(const struct connection *c);
 

@@ -15,6 +15,9 @@ void connection_close(struct connection *c) {
 }
 
 void output_count(struct connection *c, size_t unsent) {
+    if (c->unsent == 0 && unsent > 0) {
+        c->unsent_since_ms = clock_now_ms(c->clients->node->clock);
+    }
     account_charge(&c->account, RESOURCE_UNSENT_BYTES, &c->unsent, unsent);
 }
 

@@ -4,10 +4,12 @@
  * STOP_WATCH gets its notice when its phase begins. */
 #include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "node/service/connection_internal.h"
 #include "node/service/operation_internal.h"
 
 #define LATE_UPLOAD_MAX CHUNK_PLAIN_MAX
 #define LATE_DOWNLOAD_US 1000000 /* A longer one continues at another node, and must not prolong the refusals. */
+#define UNREAD_MS 5000           /* Neither must a client that has left its responses unread for this long. */
 
 static bool has_notice(const struct service_request *watch) {
     return watch->awaited_in <= watch->all->phase;
@@ -131,7 +133,7 @@ static bool hides_progress(const struct service_request *r) {
 
 enum service_work stop_poll_work(struct requests *all, const struct clients *clients) {
     const struct service_request *r;
-    bool has_work = clients->usage.used[RESOURCE_UNSENT_BYTES] > 0;
+    bool has_work = connections_have_unsent(clients, all->phase == SERVICE_CLOSING ? UNREAD_MS : UINT64_MAX);
     bool has_progress = all->has_progress;
     CHECK(all->phase == SERVICE_FINISHING || all->phase == SERVICE_CLOSING);
     all->has_progress = false;

@@ -64,9 +64,10 @@ struct connection {
     struct clients *clients;
     struct client_reader reader;
     struct account account;
-    size_t unsent;        /* as last counted */
-    size_t partial_frame; /* its charge for an incomplete request */
-    size_t most;          /* as last passed to transport->read */
+    size_t unsent;            /* as last counted */
+    uint64_t unsent_since_ms; /* when `unsent` last rose from 0 */
+    size_t partial_frame;     /* its charge for an incomplete request */
+    size_t most;              /* as last passed to transport->read */
     bool closing;
     bool multiplexed;
     bool is_turned_away; /* A stop has sent it a refusal, other than that of a STOP_WATCH. */

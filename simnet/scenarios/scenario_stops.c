@@ -593,6 +593,31 @@ void scenario_stop_limits(struct script *s) {
     fixture_end(d);
 }
 
+/* The client reads nothing from its connection, as a command does whose output goes to a pager. */
+void scenario_stop_unread(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .near = true});
+    struct sim_driver *driver = plain_client(d, 1);
+    struct stop_user u = {.content = 1, .size = SLOW_SIZE};
+    char name[NAME_SIZE];
+    bool *may_exit = fixture_alloc(d, sizeof(*may_exit));
+    script_require(s, run_new_step(d, driver, &u, STOP_PUT) == 0, "a large file is stored");
+
+    const struct client_message get = {.kind = CLIENT_GET,
+                                       .u.get = {.name = name_of(&u, "put", name), .length = CLIENT_SIZE_UNKNOWN}};
+    (void)client_get(sim_driver_client(driver), NULL,
+                     &(const struct client_get_params){.request = &get, .window = CHUNK_PLAIN_MAX});
+    fixture_run_for(d, 1);
+    sim_driver_suspend(driver, sim_now_us(d->stage.swarm.sim) + RESPONSE_MS * SIM_MS);
+    sim_driver_block_sockets(driver);
+    fixture_run_for(d, 1000);
+    send_signal(d, 1, may_exit);
+    script_expect(s, fixture_run_until(d, NODE_FINISH_MS + NODE_CLOSE_MS / 2, is_set, may_exit),
+                  "I24: a node refuses requests while it waits for a client that reads nothing");
+    fixture_crash(d, 1, SIM_CRASH_PROCESS);
+    sim_driver_free(driver);
+    fixture_end(d);
+}
+
 /* The connection breaks ever later after the content, so that the first uploads are lost and the last ones stored. */
 void scenario_put_outcome(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .near = true});

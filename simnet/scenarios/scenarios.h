@@ -524,6 +524,7 @@
     X(planned_drain, "planned-drain", "I24, a drain ends under the load of each kind of gateway")                      \
     X(drain_undone, "drain-undone", "a node that has given notice of its departure stays after all")                   \
     X(stop_limits, "stop-limits", "a stop ends in time, although a client stalls or a gateway never lets go")          \
+    X(stop_unread, "stop-unread", "a client that reads nothing does not prolong the refusals of a stop")               \
     X(put_outcome, "put-outcome", "a gateway loses the response to an upload that it cannot send again")               \
     X(handover_healthy, "handover-healthy", "the health of arcs while their leadership moves")                         \
     X(rolling_upgrade, "rolling-upgrade", "I16, nodes upgraded in turn under load, a hold, and a rollback")            \

@@ -348,6 +348,15 @@ void sim_driver_suspend(struct sim_driver *d, uint64_t until_us) {
     run_at(d, 0);
 }
 
+void sim_driver_block_sockets(struct sim_driver *d) {
+    struct driver_socket *k;
+    LIST_FOREACH(k, &d->sockets, link) {
+        if (k->client) {
+            sim_client_pause(k->client);
+        }
+    }
+}
+
 void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count) {
     d->cut_chance = chance;
     d->cuts_left = count;

@@ -31,6 +31,8 @@ void sim_driver_free(struct sim_driver *d);
 struct client *sim_driver_client(struct sim_driver *d);
 /* Stops the client until that time, as SIGSTOP would: it reads nothing, and no timer fires. */
 void sim_driver_suspend(struct sim_driver *d, uint64_t until_us);
+/* Leaves further responses at the nodes, as a full socket does. Call this for a suspended client. */
+void sim_driver_block_sockets(struct sim_driver *d);
 /* From now on, each read breaks its connection with this chance (in millionths), at most `count` times in all. */
 void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count);
 /* Ends the effect of `plain_hosts` for new connections. */
