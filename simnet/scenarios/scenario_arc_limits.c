@@ -113,19 +113,30 @@ void scenario_limit_early(struct script *s) {
     enlarge_and_end(d);
 }
 
-/* The disk still has some space at the start, and fills up within the minute that a passing shortage may last. */
-void scenario_limit_restart(struct script *s) {
-    struct sim_fixture *d = found(s, 2);
+static void restart_short_of_space(struct sim_fixture *d, uint64_t free_bytes, uint64_t pause_ms) {
+    struct script *s = d->script;
     script_require(s, fixture_replicas(d, 1, 1) == 0, "the swarm keeps one copy");
     sim_disk_resize(fixture_host(d, 1), 4 * SMALL_BYTES);
     join_with(d, 2, 4 * SMALL_BYTES);
     script_require(s, count_votes(d, 2) > 0, "the second node has arcs");
     fixture_crash(d, 2, SIM_CRASH_POWER);
-    sim_disk_fill(fixture_host(d, 2), disk_budget_reserve(4 * SMALL_BYTES) + SMALL_BYTES / 4);
+    sim_disk_fill(fixture_host(d, 2), disk_budget_reserve(4 * SMALL_BYTES) + free_bytes);
     fixture_start(d, 2);
     script_require(s, fixture_ready(d, 2, SETTLE_MS), "the second node starts");
-    script_expect(s, fill(d, FILES, PAUSE_MS) == 0, "a put fails that the founder has the space for");
+    script_expect(s, fill(d, FILES, pause_ms) == 0, "a put fails that the founder has the space for");
     enlarge_and_end(d);
+}
+
+/* The disk still has some space at the start, and fills up within the minute that a passing shortage may last. */
+void scenario_limit_restart(struct script *s) {
+    restart_short_of_space(found(s, 2), SMALL_BYTES / 4, PAUSE_MS);
+}
+
+/* It fills up before the node's first look. */
+void scenario_limit_first_look(struct script *s) {
+    struct sim_fixture *d = found(s, 2);
+    d->stage.swarm.look_every_ms = RARE_LOOKS_MS;
+    restart_short_of_space(d, WITNESS_FREE_BYTES, 0);
 }
 
 void scenario_limit_witness(struct script *s) {

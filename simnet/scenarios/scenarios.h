@@ -511,6 +511,7 @@
     X(limit_second, "limit-second", "I25, a full second node keeps its copies until the operator decides")             \
     X(limit_early, "limit-early", "I22, a second node that cannot hold its share refuses no put")                      \
     X(limit_restart, "limit-restart", "other programs have filled most of a disk while its node was down")             \
+    X(limit_first_look, "limit-first-look", "I22, writers wait for a node that fills up before its first look")        \
     X(limit_witness, "limit-witness", "I25, a full second node keeps its copies beside a small witness")               \
     X(limit_learner, "limit-learner", "I25, a full part-time node keeps its copies")                                   \
     X(limit_unused, "limit-unused", "a full node reports its space, although the node with space has no arc")          \
