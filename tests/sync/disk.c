@@ -162,6 +162,10 @@ static bool is_durable(const struct inode *n) {
            (n->bytes.size == 0 || memcmp(n->bytes.bytes, n->durable.bytes, n->bytes.size) == 0);
 }
 
+static bool is_base(const struct inode *n) {
+    return strstr(n->name, "base") && !strstr(n->name, ".new");
+}
+
 static bool permits(const struct inode *n, uint32_t bits) {
     return disk->shape.user == 0 || ((n->uid == disk->shape.user ? n->mode >> 6 : n->mode) & bits) == bits;
 }
@@ -395,6 +399,9 @@ REPLACE(ssize_t, pwrite, int fd, const void *bytes, size_t size, off_t offset) {
     const int error = begin(n, CALL_PLAIN) ? refusal_to_write(n) : EIO;
     if (error) {
         return fail(error);
+    }
+    if (offset == 0 && is_base(n) && !is_durable(n)) {
+        model_fail("the head of a base can reach the disk before its records");
     }
     while (n->bytes.size < (size_t)offset + size) {
         buf_append(&n->bytes, "", 1);
@@ -865,7 +872,7 @@ void disk_renew(const char *path) {
 bool disk_corrupt(const char *directory) {
     const struct inode *folder = walk(disk->nodes, directory, false).node;
     struct inode *n = folder ? folder->first : NULL;
-    while (n && (strstr(n->name, ".new") || !strstr(n->name, "base"))) {
+    while (n && !is_base(n)) {
         n = n->next;
     }
     if (!n || n->bytes.size == 0) {
