@@ -169,12 +169,17 @@ own_network() {
 
 # until_true SECONDS COMMAND...: whether the command succeeds within the time.
 until_true() {
-    local limit
+    local limit attempts=0
     limit=$(($(now) + $1 * 100 * patience))
     shift
     until "$@"; do
         [ "$(now)" -lt "$limit" ] || return 1
-        sleep 0.05
+        attempts=$((attempts + 1))
+        if [ "$attempts" -le 10 ]; then
+            sleep 0.05
+        else
+            sleep 0.25 # Most conditions start several programs, whose CPU time the other tests need.
+        fi
     done
 }
 
