@@ -8,4 +8,6 @@ if [ -z "${SHOAL_TEST_ISOLATED:-}" ]; then
     }
     SHOAL_TEST_ISOLATED=1 exec unshare --mount --net sh "$0" "$@"
 fi
+# A mount process ends only when no namespace has its mount, so these copies would stall the tests that made them.
+umount --all --lazy --no-canonicalize --types fuse.shoal 2>/dev/null
 ip link set lo up || exit 1
