@@ -68,9 +68,8 @@ build_for() { # STAGE
     check | http | release | core) build "$preset" checked ;;
     landing)
         build release all || return
-        for release in 348af18c 216dff9a; do # Otherwise, many tests would wait for the one that builds them.
-            sh tests/e2e/build_release.sh $release "$root/build/release/shoal-$release" || return
-        done
+        # Otherwise, many tests would wait for the one that builds this release.
+        sh tests/e2e/build_release.sh 216dff9a "$root/build/release/shoal-216dff9a"
         ;;
     tidy | distributions) build release ;;
     tsan) build tsan threaded ;;

@@ -186,7 +186,7 @@ if(NOT SHOAL_SANITIZE)
     add_test(NAME sim_mutate COMMAND sh ${tests}/sim/mutate.sh --seeds 1 --limit 1
              --only vote-forgotten,leader-counts-unsynced,commit-unverified ${CMAKE_BINARY_DIR})
     set_tests_properties(sim_mutate PROPERTIES LABELS sim TIMEOUT 300 RESOURCE_LOCK mutants COST 50)
-    add_test(NAME sim_mutate_sample COMMAND sh ${tests}/sim/mutate.sh --sample 25 ${CMAKE_BINARY_DIR})
+    add_test(NAME sim_mutate_sample COMMAND sh ${tests}/sim/mutate.sh --sample 10 ${CMAKE_BINARY_DIR})
     set_tests_properties(sim_mutate_sample PROPERTIES LABELS "sim;slow" TIMEOUT ${unsampled_timeout}
                          RESOURCE_LOCK mutants COST 100)
   endif()

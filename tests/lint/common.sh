@@ -9,10 +9,10 @@ sources() {
     done | sort
 }
 
-# Prints the files that changed since the last release, committed or not. Fails if the history lacks that release.
-changed_since_release() {
-    read -r release _ <tests/compat/previous/release.txt
-    [ -e .git ] && git diff --name-only --diff-filter=d "$release" -- 2>/dev/null && git ls-files --others --exclude-standard
+# Prints the files that changed since the commit in passed.txt, committed or not. Fails if the history lacks that commit.
+changed_files() {
+    read -r passed _ <tests/lint/passed.txt
+    [ -e .git ] && git diff --name-only --diff-filter=d "$passed" -- 2>/dev/null && git ls-files --others --exclude-standard
 }
 
 need() {

@@ -1,11 +1,11 @@
 #!/bin/sh
 # go.sh ROOT BUILD [changed]: the Go code passes go vet. The client of bench/versus uses Debian's Go and Debian's copy of
 # etcd's library. The module tests/etcd needs a newer Go and its pinned modules, and must also be formatted.
-# With "changed", it checks nothing unless some Go code changed since the last release.
+# With "changed", it checks nothing unless some Go code changed since the commit in passed.txt.
 set -eu
 # shellcheck source=tests/lint/common.sh
 . "$(dirname "$0")/common.sh"
-if [ $# -gt 2 ] && changed=$(cd "$1" && changed_since_release); then
+if [ $# -gt 2 ] && changed=$(cd "$1" && changed_files); then
     echo "$changed" | grep -qE '\.go$|/go\.(mod|sum)$' || exit 0
 fi
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shell.sh ROOT [changed]: every shell script passes shellcheck, except those in shell_exempt.txt.
-# With "changed", it checks only the scripts that changed since the last release.
+# With "changed", it checks only the scripts that changed since the commit in passed.txt.
 # A script is a file whose name ends in .sh or whose first line names sh, dash or bash.
 set -eu
 . "$(dirname "$0")/common.sh"
@@ -18,7 +18,7 @@ scripts() {
 }
 
 files=$(scripts | sort | grep -vxFf "$here/shell_exempt.txt" || true)
-if [ $# -gt 1 ] && changed=$(changed_since_release); then
+if [ $# -gt 1 ] && changed=$(changed_files); then
     files=$(echo "$files" | grep -xF "$changed" || true)
 fi
 echo "$files" | xargs -r "$checker" --format=gcc

@@ -1,10 +1,10 @@
 #!/bin/sh
-# since_release.sh: prints the C files that changed since the last release, committed or not. For a header, it prints one
-# file that includes it. It runs at the top of the tree, and prints all C files if the history lacks that release.
+# changed_sources.sh: prints the C files that changed since the commit in passed.txt. For a header, it prints one
+# file that includes it. It runs at the top of the tree, and prints all C files if the history lacks that commit.
 set -eu
 . "$(dirname "$0")/common.sh"
 
-if ! changed=$(changed_since_release); then
+if ! changed=$(changed_files); then
     sources | grep '\.c$'
     exit
 fi
