@@ -77,6 +77,7 @@ refused 1 'no other host' "the only host" shoal 1 drain --host small --no-wait
 for n in 2 3; do join "$n" 1 --host large; done
 wait_for 60 "the arcs have moved" shows '.verdict.state == "ok" and .members[1].replicas > 0 and .members[2].replicas > 0'
 head -c 70000000 /dev/urandom | put 1 - large >/dev/null || fail "a put fails"
-wait_for 20 "the used space is reported" shows '[.members[].used] | add > 70000000'
+# The use includes 8 MiB of empty journal on each large disk.
+wait_for 20 "the used space is reported" shows '[.members[].used] | add > 2 * 8388608 + 68000000'
 refused 1 'too little free space' "a host whose data does not fit" shoal 1 drain --host large
 states_are large 'up up' || fail "a refused drain leaves a node draining"

@@ -49,7 +49,8 @@ expect 0 "a node is named swarm" shoal 1 set 5 name=swarm
 expect 0 "and can be addressed by that name" shoal 1 set swarm capacity=16MiB
 random_file "$work/large" 20000000
 put 1 "$work/large" large >/dev/null || fail "a put fails"
-wait_for 20 "node 1 knows the disk use" shows 1 '([.members[].used] | add) > 55000000'
+# The use includes 8 MiB of empty journal on each large disk.
+wait_for 20 "node 1 knows the disk use" shows 1 '([.members[].used] | add) > 4 * 8388608 + 50000000'
 refused 1 'node 5 would hold' "more data than node 5 can hold" shoal 1 set swarm replicas=5
 expect 0 "its capacity is raised" shoal 1 set swarm capacity=all
 wait_for 20 "node 5 offers its disk" shows 1 '.members[4] | .capacity > 100000000 and .disk == "works"'
