@@ -23,7 +23,7 @@
 #define CHANGE_ATTEMPTS_MAX 4
 #define CHANGE_CENSUSES_MAX 10 /* a group in the middle of an election will soon have a leader */
 #define CHANGE_CENSUS_PAUSE_MS 1000
-#define CHANGE_WAITS_MAX 30 /* waits for the local table to reach the root group's epoch */
+#define CHANGE_WAITS_MAX 30 /* waits for the local table, or a member's ping, to reach the root group's epoch */
 #define CHANGE_WAIT_MS 100  /* the length of each wait */
 #define GROUP_NAMES_SIZE 256
 #define VERB_PREFIX_MAX 64 /* the part of a message that is reserved for the command's name */
@@ -175,7 +175,29 @@ static bool changes_role(const struct change *c) {
     return c->action == CLIENT_SET && (c->settings.which & SETTING_ROLE) && c->settings.role != c->row.role;
 }
 
-/* Finishes the change if the data would not fit on the nodes other than `leaving`. */
+static void read_table(struct change *c);
+
+static void read_fire(struct timer *timer) {
+    struct change *c = CONTAINER(timer, struct change, timer);
+    if (c->roster->state == ROSTER_RUNNING) {
+        read_table(c);
+    }
+}
+
+static void read_later(struct change *c) {
+    c->waits++;
+    c->timer.fire = read_fire;
+    timer_start(c->roster->params.timers, &c->timer, clock_now_ms(c->roster->params.clock) + CHANGE_WAIT_MS);
+}
+
+/* A ping from before the last change of the member's row may describe a limit that has since been lifted. */
+static bool has_outdated_ping(const struct roster *r, uint32_t node) {
+    const struct member *row = members_find(r->members, node);
+    const struct peer_ping *ping = peers_last_ping(r->params.peers, node);
+    return row && ping && ping->epoch < row->changed;
+}
+
+/* Finishes the change if the data would not fit on the nodes other than `leaving`. It may first wait for a ping. */
 static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, struct forecast *out) {
     int rc;
     if (changes_role(c)) {
@@ -189,6 +211,10 @@ static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, s
     }
     if (out->too_small == 0) {
         return true;
+    }
+    if (has_outdated_ping(c->roster, out->too_small) && c->waits < CHANGE_WAITS_MAX) {
+        read_later(c);
+        return false;
     }
 
     if (out->decodes) {
@@ -254,8 +280,6 @@ static bool check_step(struct change *c) {
 }
 
 /* ---- the steps of a change --------------------------------------------------------------------------------------- */
-
-static void read_table(struct change *c);
 
 static void proposal_done(void *ctx, int status, const struct raft_config *config,
                           const struct command_result *result) {
@@ -567,13 +591,6 @@ static void decide(struct change *c) {
     }
 }
 
-static void read_fire(struct timer *timer) {
-    struct change *c = CONTAINER(timer, struct change, timer);
-    if (c->roster->state == ROSTER_RUNNING) {
-        read_table(c);
-    }
-}
-
 /* This node does not adopt the table in the response, so it may have to wait for its root replica or for reports. */
 static void table_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                            size_t size) {
@@ -593,9 +610,7 @@ static void table_received(void *ctx, int status, const struct raft_config *conf
     if (status != 0 && !c->decided) {
         finish_plain(c, status);
     } else if (members_epoch(r->members) < epoch && c->waits < CHANGE_WAITS_MAX) {
-        c->waits++;
-        c->timer.fire = read_fire;
-        timer_start(r->params.timers, &c->timer, clock_now_ms(r->params.clock) + CHANGE_WAIT_MS);
+        read_later(c);
     } else if (c->decided) {
         finish_plain(c, 0); /* even if this node has not adopted the new table yet */
     } else {

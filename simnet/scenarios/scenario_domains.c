@@ -340,6 +340,11 @@ void scenario_replica_count_lowered(struct script *s) {
     fixture_end(d);
 }
 
+static bool knows_large_third(const void *ctx) {
+    struct sim_fixture *d = ((const struct wanted *)ctx)->sim_fixture;
+    return members_find(node_members(swarm_node(swarm_of(d), 1)->node), number_of(d, 3))->capacity > MEMBER_ALLOWED_MIN;
+}
+
 void scenario_replica_count_space(struct script *s) {
     const struct member_settings small = {.which = SETTING_ALLOWED, .allowed = MEMBER_ALLOWED_MIN};
     const struct member_settings all = {.which = SETTING_ALLOWED};
@@ -353,7 +358,8 @@ void scenario_replica_count_space(struct script *s) {
     fixture_run_for(d, SOON_MS);
     script_expect(s, fixture_replicas(d, 1, 3) == ERR_NO_SPACE, "a node is given more than its capacity");
     script_expect(s, fixture_set(d, 1, number_of(d, 3), &all) == 0, "a capacity cannot be changed");
-    fixture_run_for(d, SOON_MS);
+    const struct wanted any = {.sim_fixture = d};
+    script_expect(s, fixture_run_until(d, SOON_MS, knows_large_third, &any), "the new capacity is not reported");
     script_expect(s, fixture_replicas(d, 1, 3) == 0, "replicas that fit are refused");
     await_replicas(d, 3);
     fixture_end(d);
