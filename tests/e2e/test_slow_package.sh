@@ -187,7 +187,8 @@ unit_has shoal-web Result success || fail "the dashboard does not stop cleanly"
 [ -s "$root/usr/lib/systemd/user/shoal-sync@.service" ] || fail "the package lacks the user unit of a two-way sync"
 expect 0 "the timer of a backup starts" as_root 'install -d -o alice /srv/backup
     echo BACKUP_OPTIONS=--keep 30 /srv/backup/swarm >/etc/shoal/backup-alice.conf
-    systemctl enable --now shoal-backup@alice.timer; systemctl start --wait shoal-backup@alice'
+    systemctl enable --now shoal-backup@alice.timer; systemctl start shoal-backup@alice'
+wait_for 60 "the backup ends" unit_has shoal-backup@alice ActiveState inactive # 'start --wait' needs D-Bus
 expect 0 "its user restores from the sandboxed backup" as_user alice 'shoal restore --to saved /srv/backup/swarm; cmp file saved/default/kept'
 
 # shellcheck disable=SC2016 # the shell in the container expands it
