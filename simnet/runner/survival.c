@@ -4,10 +4,13 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "simnet/swarm/doomed.h"
+#include "simnet/swarm/holdings.h"
 
 #define SURVIVAL_STREAM 56
 #define ROUNDS_MAX 3
 #define DETECTION_US (10 * SIM_SECOND)
+#define SCRUB_SECONDS_MAX 300
 #define PROBE_SIZE 50000 /* It needs a chunk. */
 
 /* Returns a random running host whose member is not in the mask, or 0. */
@@ -68,10 +71,40 @@ static bool serves_all(struct stage *t, struct prng *prng, struct user_result *r
            serves(t, host, (struct user_request){.kind = USER_INVITE, .uses = 1}, "", response);
 }
 
+static bool is_still_corrupt(struct swarm *w, const struct swarm_corruption *c) {
+    if (!swarm_present(w, c->host) || doomed_is_lost(w, &c->digest)) {
+        return false;
+    }
+    const struct disk_holding holding = holdings_read(w, c->host, &c->digest);
+    return holding.form != HOLDING_NONE && !holding.intact;
+}
+
+/* The status cannot count a corrupt copy that nothing has read, so a scrub must first find and repair each one. */
+static bool scrub_corruptions(struct stage *t, struct user_result *response) {
+    for (size_t i = 0; i < t->swarm.corruption_tally; i++) {
+        const struct swarm_corruption c = t->swarm.corruptions[i];
+        for (int second = 0; is_still_corrupt(&t->swarm, &c); second++) {
+            if (second == SCRUB_SECONDS_MAX) {
+                return stage_fail(t, "a scrub does not repair a corrupt chunk of node %" PRIu32, c.host);
+            }
+            if (second == 0 && !stage_request(t, c.host, &(struct user_request){.kind = USER_SCRUB}, response)) {
+                return false;
+            }
+            if (!stage_run_until(t, SIM_SECOND, NULL, NULL)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 bool survival_check(struct stage *t, struct user_result *response) {
     struct prng prng;
     prng_init(&prng, t->swarm.seed, PRNG_SCENARIO, SURVIVAL_STREAM);
     t->checking = RUN_TOLERANCE;
+    if (!scrub_corruptions(t, response)) {
+        return false;
+    }
     for (int round = 0; round < ROUNDS_MAX; round++) {
         if (!serves(t, draw_host(t, &prng, 0), (struct user_request){.kind = USER_STATUS_DETAILS}, "", response)) {
             return false;
