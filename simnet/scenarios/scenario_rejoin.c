@@ -12,6 +12,7 @@
 #define FILE_SIZE 300000 /* Bytes. One chunk, too large to be stored inline. */
 #define DRAIN_MS 120000
 #define REJOIN_MS 60000
+#define OUT_MS 20000
 #define FORGED_EPOCH 1000
 #define PUPPETS 2 /* Members that the forger invents. */
 #define FIRST_PUPPET 6
@@ -128,6 +129,70 @@ void scenario_rejoin_by_ticket(struct script *s) {
  * so it has no reason to advise a ticket. */
 void scenario_rejoin_behind_nat(struct script *s) {
     rejoin_by_ticket(s, (uint64_t)1 << ABSENT);
+}
+
+/* ---- two members return to a sole voter -------------------------------------------------------------------------- */
+
+static bool is_out(const void *ctx) {
+    const struct swarm_node *n = ctx;
+    return members_find(node_members(swarm_node(n->swarm, 1)->node), n->number)->state == MEMBER_OUT;
+}
+
+static void await_out(struct sim_fixture *d, uint32_t host) {
+    script_require(d->script, fixture_run_until(d, DRAIN_MS, is_out, node_of(d, host)), "a stopped node goes out");
+    fixture_run_for(d, 10000);
+}
+
+/* Hosts 4 and 5 are out while 2 and 3 drain. They return with replicas whose removal only host 1 can report. */
+static void return_to_sole_voter(struct sim_fixture *d) {
+    for (uint32_t host = 2; host <= 3; host++) {
+        node_of(d, host)->leaving = true;
+        const int rc = fixture_member(d, 1, CLIENT_DRAIN, node_of(d, host)->number, false);
+        script_require(d->script, rc == 0 && fixture_run_until(d, DRAIN_MS, has_left, node_of(d, host)),
+                       "a node drains");
+    }
+    for (uint32_t host = 4; host <= 5; host++) {
+        fixture_invite(d, host, 1, 0);
+        fixture_start(d, host);
+    }
+}
+
+static void stop_in_turn(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 3, .out_after_ms = OUT_MS});
+    script_require(s, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
+    for (uint32_t host = 4; host <= 5; host++) {
+        fixture_crash(d, host, SIM_CRASH_POWER);
+        await_out(d, host);
+    }
+    return_to_sole_voter(d);
+    fixture_end(d);
+}
+
+/* Each of the two still lists the other's replica, so one of them must be removed. */
+static void stop_together(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 5, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS});
+    script_require(s, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
+    fixture_crash(d, 4, SIM_CRASH_POWER);
+    fixture_crash(d, 5, SIM_CRASH_POWER);
+    await_out(d, 4);
+    await_out(d, 5);
+    return_to_sole_voter(d);
+    fixture_run_for(d, REJOIN_MS);
+
+    fixture_crash(d, 5, SIM_CRASH_PROCESS);
+    node_of(d, 5)->left = true;
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, node_of(d, 5)->number, true) == 0, "the removal is refused");
+    fixture_crash(d, 4, SIM_CRASH_PROCESS);
+    fixture_invite(d, 4, 1, 0);
+    fixture_start(d, 4);
+    fixture_end(d);
+}
+
+void scenario_rejoin_sole_voter(struct script *s) {
+    stop_in_turn(s);
+    stop_together(s);
 }
 
 /* ---- a drained member forges a table ----------------------------------------------------------------------------- */

@@ -417,6 +417,7 @@
       "a member returns at a new address with --peer, after all others were replaced")                                 \
     X(rejoin_by_ticket, "rejoin-by-ticket", "a member returns with --join, in a swarm that has no table signatures")   \
     X(rejoin_behind_nat, "rejoin-behind-nat", "the same for a member behind NAT")                                      \
+    X(rejoin_sole_voter, "rejoin-sole-voter", "two members return after drains have left a sole voter")                \
     X(rejoin_forged, "rejoin-forged", "I10, a drained member offers forged tables to a returning one")                 \
     X(key_alone, "key-alone", "I11, a directory with nothing but its key")                                             \
     X(key_missing, "key-missing", "I11, a directory without its key")                                                  \

@@ -9,8 +9,8 @@
  *
  * If at most one member lies, two nodes that agree include an honest one. The required evidence is:
  * - For a removal: a majority of the last configuration that included the replica, not counting the replica itself as a
- *   confirmation. If those voters have left: a majority of a newer configuration, and at least two nodes, which all
- *   report that same configuration. Beside a sole voter, the second is a learner, such as a part-time node.
+ *   confirmation. If those voters have left: a majority of a newer configuration, which all report that configuration,
+ *   and at least two nodes. Beside a sole voter, the second is a learner, or a replica that was removed later.
  * - For a term far above the local one: two nodes that have reached such a term.
  * - For a replica that is in no local configuration: another node's configuration that includes it.
  *
@@ -182,8 +182,8 @@ static bool confirmed_by_newer_config(const struct inquiry *q) {
         uint32_t confirmed = 0, voters = 0;
         for (uint32_t k = 0; k < q->count; k++) {
             const struct queried_node *other = &q->nodes[k];
+            confirmed += other->gone;
             if (other->gone && other->index == queried->index && digest_equal(&other->config, &queried->config)) {
-                confirmed++;
                 voters += other->votes;
             }
         }
@@ -212,14 +212,20 @@ static bool any_has_config(const struct inquiry *q) {
     return false;
 }
 
-/* Returns whether `queried` is the group's only voter and no other queried node has a replica, so that no second source
- * exists. */
+static bool has_left_swarm(const struct groups *g, uint32_t node) {
+    const struct member *row = g->members ? members_find(g->members, node) : NULL;
+    return row && row->state == MEMBER_GONE;
+}
+
+/* Returns whether `queried` is the group's only voter and no other queried member has a replica, so that no second
+ * source exists. */
 static bool is_sole_source(const struct inquiry *q, const struct queried_node *queried) {
     if (!queried->votes || queried->voters != 1) {
         return false;
     }
     for (uint32_t i = 0; i < q->count; i++) {
-        if (&q->nodes[i] != queried && !q->nodes[i].has_no_replica) {
+        const struct queried_node *other = &q->nodes[i];
+        if (other != queried && !other->has_no_replica && !has_left_swarm(q->replica->groups, other->node)) {
             return false;
         }
     }
