@@ -297,6 +297,7 @@ static void proposal_done(void *ctx, int status, const struct raft_config *confi
         finish_plain(c, status);
     } else {
         c->decided = true;
+        c->waits = 0;
         log_event(c->roster->params.log, LOG_MEMBER, LOG_FIELDS({"node", c->target}),
                   "node %" PRIu32 ": '%s' was requested at this node and is committed", c->target, verb_of(c));
         read_table(c);
