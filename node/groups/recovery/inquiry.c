@@ -14,7 +14,8 @@
  * - For a term far above the local one: two nodes that have reached such a term.
  * - For a replica that is in no local configuration: another node's configuration that includes it.
  *
- * One confirmation suffices if the swarm or the group has fewer than two other nodes. */
+ * One confirmation suffices if the swarm or the group has fewer than two other nodes. That of a sole voter also
+ * suffices if no other member has a replica; see is_sole_source(). */
 #include <inttypes.h>
 #include <stdlib.h>
 
