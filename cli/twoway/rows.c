@@ -26,7 +26,10 @@ uint64_t rows_key(struct row_path path) {
 }
 
 static bool decode(const uint8_t *bytes, size_t size, struct decoded_row *out) {
-    if (!bytes || size <= PATH_AT + 1 || size > PATH_AT + PATH_SIZE || bytes[size - 1] != '\0') {
+    if (!bytes || size <= PATH_AT + 1 || size > PATH_AT + PATH_SIZE) {
+        return false;
+    }
+    if (memchr(bytes + PATH_AT, '\0', size - PATH_AT) != bytes + size - 1) {
         return false;
     }
     uint64_t numbers[NUMBERS];
