@@ -119,13 +119,42 @@ static void find_waiting_groups(struct redundancy_trial *r) {
     }
 }
 
-static bool is_waiting(const struct redundancy_trial *r, uint32_t group) {
-    for (uint32_t i = 0; i < r->waiting_count; i++) {
-        if (r->waiting[i] == group) {
-            return count_voters(r->fault->swarm, group, r->fault->host) > 0;
+static bool needs_faulty_host(const struct lasting_fault *f, const struct digest *chunk) {
+    const struct disk_holding own = holdings_read(f->swarm, f->host, chunk);
+    if (own.form != HOLDING_SHARD || !own.intact) {
+        return false;
+    }
+    unsigned shards = 0;
+    for (uint32_t host = 1; host <= f->swarm->count; host++) {
+        const struct disk_holding other = holdings_read(f->swarm, host, chunk);
+        if (host != f->host && swarm_present(f->swarm, host) && other.intact) {
+            shards += other.form == HOLDING_FULL ? own.k : 1;
+        }
+    }
+    return shards < own.k;
+}
+
+/* A shard that has rotted unnoticed on another host can make the faulty host's shard indispensable (I23). */
+static bool has_fragile_chunk(const struct lasting_fault *f, uint32_t group) {
+    for (size_t i = 0; i < f->swarm->corruption_tally; i++) {
+        const struct digest *chunk = &f->swarm->corruptions[i].digest;
+        if (group_of(f->swarm, chunk) == group && needs_faulty_host(f, chunk)) {
+            return true;
         }
     }
     return false;
+}
+
+static bool is_waiting(const struct redundancy_trial *r, uint32_t group) {
+    if (count_voters(r->fault->swarm, group, r->fault->host) == 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < r->waiting_count; i++) {
+        if (r->waiting[i] == group) {
+            return true;
+        }
+    }
+    return has_fragile_chunk(r->fault, group);
 }
 
 static bool has_enough_holders(const struct redundancy_trial *r, const struct digest *chunk) {
