@@ -183,7 +183,8 @@ static void stop_together(struct script *s) {
 
     fixture_crash(d, 5, SIM_CRASH_PROCESS);
     node_of(d, 5)->left = true;
-    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, node_of(d, 5)->number, true) == 0, "the removal is refused");
+    fixture_run_for(d, 5000); /* Until the others count it as unreachable. */
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, node_of(d, 5)->number, false) == 0, "the removal is refused");
     fixture_crash(d, 4, SIM_CRASH_PROCESS);
     fixture_invite(d, 4, 1, 0);
     fixture_start(d, 4);
