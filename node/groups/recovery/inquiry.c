@@ -213,11 +213,6 @@ static bool any_has_config(const struct inquiry *q) {
     return false;
 }
 
-static bool has_left_swarm(const struct groups *g, uint32_t node) {
-    const struct member *row = g->members ? members_find(g->members, node) : NULL;
-    return row && row->state == MEMBER_GONE;
-}
-
 /* Returns whether `queried` is the group's only voter and no other queried member has a replica, so that no second
  * source exists. */
 static bool is_sole_source(const struct inquiry *q, const struct queried_node *queried) {
@@ -226,7 +221,7 @@ static bool is_sole_source(const struct inquiry *q, const struct queried_node *q
     }
     for (uint32_t i = 0; i < q->count; i++) {
         const struct queried_node *other = &q->nodes[i];
-        if (other != queried && !other->has_no_replica && !has_left_swarm(q->replica->groups, other->node)) {
+        if (other != queried && !other->has_no_replica && !groups_is_gone(q->replica->groups, other->node)) {
             return false;
         }
     }
