@@ -341,7 +341,7 @@ REPLACE(int, folder_find_layout, const struct tree *folder, bool *ret_is_fs) { *
 /* ---- users ------------------------------------------------------------------------------------------------------- */
 
 static const char *name_of(const char *path, char out[MODEL_PATH_SIZE]) {
-    (void)snprintf(out, MODEL_PATH_SIZE, MODEL_FOLDER "%s", path);
+    CHECK(snprintf(out, MODEL_PATH_SIZE, MODEL_FOLDER "%s", path) < MODEL_PATH_SIZE);
     return out;
 }
 
