@@ -74,6 +74,20 @@ has_gathered_leaves() { # N
     "$TOOLS/leaves" "$work/$1/chunks" | awk '{ exit !($1 >= 12 && $2 == 1) }'
 }
 
+gather_leaves() { # N
+    if [ -n "${SANITIZE:-}" ]; then
+        echo "skipped: gathered leaves, because a sanitizer cannot start in a short address space"
+        return
+    fi
+    stop_node "$1"
+    start_short "$1"
+    random_file "$work/next" 100000
+    put "$1" "$work/next" plain/next || fail "cannot store"
+    wait_for 60 "gathered leaves" has_gathered_leaves "$1"
+    stop_node "$1"
+    start "$1"
+}
+
 # Node 1 never fills. Node 3 overflows while the others are a quorum, and node 2 then stops the writes.
 make_disk 1 160
 make_disk 2 96
@@ -98,13 +112,7 @@ empty_bytes=$(usable_bytes 3)
 mkdir "$work/tree"
 head -c 40000000 /dev/urandom | split -b 33000 -a 3 - "$work/tree/"
 shoal 2 put -r "$work/tree" plain/tree/ >/dev/null || fail "cannot store a tree"
-stop_node 2
-start_short 2
-random_file "$work/next" 100000
-put 2 "$work/next" plain/next || fail "cannot store"
-wait_for 60 "gathered leaves" has_gathered_leaves 2
-stop_node 2
-start 2
+gather_leaves 2
 fill plain/first 30000 500000
 shoal 2 get -r plain/tree/ "$work/copy" >/dev/null || fail "cannot read the tree"
 diff -r "$work/tree" "$work/copy" || fail "the tree has changed"

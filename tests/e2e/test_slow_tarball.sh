@@ -14,6 +14,7 @@ if [ $# -eq 0 ] && [ -x "$build/packaging/launcher/shoal" ] && unshare --net --m
 fi
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
+[ -z "${SANITIZE:-}" ] || skip 'a build with a sanitizer has no tarball'
 [ $# -gt 0 ] || skip 'it needs root, and a build of shoal-portable'
 # shellcheck source=tests/e2e/jobs_lib.sh
 . "$e2e/jobs_lib.sh"
