@@ -16,7 +16,7 @@ packages_of() { # STAGE
     case $1 in
     check) [ -z "${STRICT:-}" ] || echo ccache ;; # Later stages reuse these objects.
     dev | tsan | core) echo "$test_packages" ;;
-    http) echo python3-venv ca-certificates ;;
+    http) echo python3-venv ca-certificates faketime ;;
     distributions) echo debootstrap debian-archive-keyring git ca-certificates ;;
     windows) echo ccache gcc-mingw-w64-x86-64-posix nasm make dpkg-dev wine wine64 ;;
     coverage) echo "$test_packages" gcovr ;;
