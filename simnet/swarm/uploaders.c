@@ -12,6 +12,7 @@
 #include "node/wire/pieces.h"
 #include "simnet/swarm/space_load.h"
 #include "simnet/world/content.h"
+#include "simnet/world/misreads.h"
 
 #define UPLOADERS 3
 #define PARTS 4
@@ -54,7 +55,9 @@ struct uploader {
     uint8_t upload[UPLOAD_ID_SIZE], version[VERSION_SIZE];
     struct model_part parts[PARTS + 1], sent;
     uint32_t sent_number, parts_left, rereads_left;
-    struct piece range; /* Of the current get. */
+    struct piece range;       /* Of the current get. */
+    bool relies_on_checksums; /* That get does, at least in part. */
+    uint64_t sealed_misreads; /* Their number when it began. */
     struct buf pieces, file;
     bool completion_sent, is_composed;
     uint64_t seen; /* Entries or bytes of the current operation; for a listing of parts, the last number. */
@@ -192,6 +195,10 @@ static struct client_op *list(struct uploader *u, struct client *c) {
     return client_list(c, NULL, &p);
 }
 
+static uint64_t count_sealed_misreads(const struct uploader *u) {
+    return sim_sealed_misreads(u->task.group->pool->swarm->sim);
+}
+
 static struct client_op *get(struct uploader *u, struct client *c) {
     struct prng *p = &u->task.prng;
     struct client_message m = {.kind = CLIENT_GET,
@@ -207,6 +214,8 @@ static struct client_op *get(struct uploader *u, struct client *c) {
     if (prng_chance(p, PRNG_MILLION / 4)) {
         params.window = prng_range(p, SMALL_WINDOW, 2 * CHUNK_PLAIN_MAX);
     }
+    u->relies_on_checksums = params.trusts_checksums || u->range.length < u->file.size;
+    u->sealed_misreads = count_sealed_misreads(u);
     return client_get(c, NULL, &params);
 }
 
@@ -262,6 +271,17 @@ static void check_entry(struct uploader *u, const struct client_listed *l) {
     }
 }
 
+/* Only a digest reveals wrong bytes that a disk has returned with a valid checksum (I8). */
+static bool may_be_delivered(const struct uploader *u, const uint8_t *bytes, size_t size) {
+    if (size > u->range.length - u->seen) {
+        return false;
+    }
+    if (memcmp(bytes, u->file.bytes + u->range.offset + u->seen, size) == 0) {
+        return true;
+    }
+    return u->relies_on_checksums && count_sealed_misreads(u) != u->sealed_misreads;
+}
+
 static void uploader_progress(struct task *t) {
     struct uploader *u = (struct uploader *)t;
     struct client_listed listed;
@@ -269,9 +289,7 @@ static void uploader_progress(struct task *t) {
     size_t size;
     if (u->step == STEP_GET || u->step == STEP_REREAD || u->step == STEP_GET_ABORTED) {
         while (client_get_read(t->op, &bytes, &size) == 0) {
-            const uint64_t at = u->range.offset + u->seen;
-            expect(u, u->seen + size <= u->range.length && memcmp(bytes, u->file.bytes + at, size) == 0,
-                   "the file differs from its pieces");
+            expect(u, may_be_delivered(u, bytes, size), "the file differs from its pieces");
             u->seen += size;
         }
     } else if (u->step == STEP_LIST_PARTS || u->step == STEP_LIST_OPEN || u->step == STEP_LIST_CLOSED ||
