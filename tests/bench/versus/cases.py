@@ -155,9 +155,15 @@ def gateway(system: System, plan: Plan) -> Rows:
 def lag(system: System, plan: Plan) -> Rows:
     """The client runs beside a follower. It rewrites 100 values of 40 kB, 150 times a second, and watches them."""
     endpoints = system.serve_etcd()
-    follower = system.leader() % len(endpoints) + 1
-    client = system.build / "etcd_bench", f"-duration={plan.seconds}s", "lag", endpoints[follower - 1]
-    median_ms, p99_ms, put_ms, peak_mb = map(float, system.run(*system.hosts[follower].enter, *client).split())
+    for _ in range(2):  # Soon after its start, a swarm may move the leadership, even to the client's node.
+        leader = system.leader()
+        follower = leader % len(endpoints) + 1
+        client = system.build / "etcd_bench", f"-duration={plan.seconds}s", "lag", endpoints[follower - 1]
+        median_ms, p99_ms, put_ms, peak_mb = map(float, system.run(*system.hosts[follower].enter, *client).split())
+        if system.leader() == leader:
+            break
+    else:
+        raise Failure("the leader keeps changing")
     yield "Lag of another key, ms", median_ms
     yield "Lag of another key, p99 in ms", p99_ms
     yield "Put of that key, ms", put_ms
