@@ -19,6 +19,7 @@ for node in 2 3; do
     await_status 1 "node $node takes a part" "(.members[$node - 1] | $is_limited) and .usable > 3000 * $mib"
     store 1 "burst$node" 100
     ok "a put that fills node $node succeeds"
+    wait_for 60 "the join states what node $node adds" grep -q 'this node adds' "$work/$node.log"
 done
 grep -q 'the swarm needs both nodes' "$work/2.log" || fail "the second join does not state its price"
 await_status 1 "the status gives the cause" 'any(.verdict.reasons[]; .name == "copies" and (.what | test("no space")))'
