@@ -106,6 +106,7 @@ wait_for 60 'status reports an old version under versioning' reports_loss 4 'cod
 expect 0 'the old version is removed' shoal 4 rm --version "$version" 'coded/doomed file'
 wait_for 120 'nothing is lost any more' shoal 4 lost >/dev/null
 await_healthy 4 3
+wait_for 60 'every replica has withdrawn its verdict' shows 4 '.verdict.state == "ok"'
 expect 0 'check in a healthy swarm' shoal 4 check "$work/spared" coded
 [ ! -s "$work/stderr" ] || fail "check warns: $(cat "$work/stderr")"
 for node in 1 3 4; do
