@@ -6,6 +6,7 @@
 
 #define CONFIG_ITEMS 2  /* next id, replicas */
 #define REPLICA_ITEMS 3 /* id, node, flags */
+#define FLAG_KEPT 8     /* encodes `is_kept` beside the bits of enum raft_membership */
 
 static unsigned voter_flags(const struct raft_replica *row) {
     return row->flags & (RAFT_VOTER | RAFT_VOTER_OLD);
@@ -77,6 +78,9 @@ int raft_config_check(const struct raft_config *c) {
         if (row->id == 0 || row->id >= c->next_id || !flags_sane(row->flags)) {
             return ERR_INVALID;
         }
+        if (row->is_kept && !(row->flags & RAFT_LEARNER)) {
+            return ERR_INVALID;
+        }
         for (uint32_t k = 0; k < i; k++) {
             if (c->replicas[k].id == row->id || c->replicas[k].node == row->node) {
                 return ERR_INVALID;
@@ -146,7 +150,7 @@ void raft_config_encode(const struct raft_config *c, struct buf *out) {
         cbor_put_array(out, REPLICA_ITEMS);
         cbor_put_uint(out, c->replicas[i].id);
         cbor_put_uint(out, c->replicas[i].node);
-        cbor_put_uint(out, c->replicas[i].flags);
+        cbor_put_uint(out, c->replicas[i].flags | (c->replicas[i].is_kept ? FLAG_KEPT : 0));
     }
 }
 
@@ -162,7 +166,9 @@ int raft_config_decode(const uint8_t *bytes, size_t size, uint64_t index, struct
         cbor_expect_array(&reader, REPLICA_ITEMS);
         c.replicas[i].id = cbor_get_uint(&reader, UINT64_MAX);
         c.replicas[i].node = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
-        c.replicas[i].flags = (uint8_t)cbor_get_uint(&reader, UINT8_MAX);
+        const uint64_t flags = cbor_get_uint(&reader, UINT8_MAX);
+        c.replicas[i].flags = (uint8_t)(flags & ~(uint64_t)FLAG_KEPT);
+        c.replicas[i].is_kept = flags & FLAG_KEPT;
     }
     TRY(cbor_finish(&reader));
     if (c.count > 0) {

@@ -45,6 +45,7 @@ struct raft_replica {
     uint64_t id;   /* never reused within the group */
     uint32_t node; /* the member that holds it */
     uint8_t flags; /* of enum raft_membership */
+    bool is_kept;  /* a learner that lost its vote while its member was out; the core only carries this mark */
 };
 
 /* A configuration takes effect when its entry is appended (§6), and is rolled back if the entry is truncated. */

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define PROTOCOL_BASE 6 /* release 361ed56, which has no version fields */
-#define PROTOCOL_NEWEST 14
+#define PROTOCOL_NEWEST 15
 #define PROTOCOL_RELEASE_SIZE 32 /* of a release name such as "0.2.0", with its terminator */
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
@@ -98,7 +98,8 @@
     X(DEPARTURES, 14, "a notice before the end of a drain")                \
     X(VERDICTS, 14, "reporting a lost chunk beside its last shard")        \
     X(CHUNK_RANGES, 14, "reading a part of a chunk from another node")     \
-    X(ACCEPTED_LOSSES, 14, "reading the accepted losses of a bucket")
+    X(ACCEPTED_LOSSES, 14, "reading the accepted losses of a bucket")      \
+    X(ABSENCES, 15, "keeping the replicas of a node that is out")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -317,11 +317,11 @@ static uint64_t first_unseen(const struct checker_view *v, const struct raft *r,
     return (seen > base ? seen : base) + 1;
 }
 
-_Static_assert(PROTOCOL_NEWEST == 14, "oldest_member_reads needs a case for each earlier version");
+_Static_assert(PROTOCOL_NEWEST == 15, "oldest_member_reads needs a case for each earlier version");
 
 static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e) {
     if (!programs_has_older(swarm, 13)) {
-        return true; /* Protocol 14 adds no command. */
+        return true; /* Protocols 14 and 15 add no command. */
     }
     if (!programs_has_older(swarm, 12)) {
         return version_12_entry(e->data, e->size);
@@ -360,11 +360,25 @@ static bool is_garbage(const struct raft_entry *e) {
     return command_decode(e->data + STAMP_BYTES, e->size - STAMP_BYTES, space, &command) != 0;
 }
 
+static bool has_kept_learner(const struct raft_entry *e) {
+    struct raft_config config = {0};
+    (void)raft_config_decode(e->data, e->size, e->index, &config);
+    for (uint32_t i = 0; i < config.count; i++) {
+        if (config.replicas[i].is_kept) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static const char *check_formats(const struct raft_checker *w, const struct raft *r, uint64_t from, uint64_t last) {
     for (uint64_t i = from; i <= last && programs_has_older(w->swarm, PROTOCOL_NEWEST); i++) {
         const struct raft_entry *e = raft_entry_at(r, i);
         if (e->kind != RAFT_ENTRY_CONFIG && !oldest_member_reads(w->swarm, e) && !is_garbage(e)) {
             return "a command is logged that the swarm's protocol version does not include";
+        }
+        if (e->kind == RAFT_ENTRY_CONFIG && has_kept_learner(e) && programs_has_older(w->swarm, 15)) {
+            return "a configuration is logged that the swarm's protocol version does not include";
         }
     }
     return NULL;
