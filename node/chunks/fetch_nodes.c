@@ -36,9 +36,13 @@ static void add_candidates_of(struct fetch *x, const uint32_t *nodes, unsigned c
     }
 }
 
+/* A learner that is out may stay for ever, so no repair waits for it. It lost its vote only when the voters had its
+ * chunks. */
 static void add_replicas(struct fetch *x, const struct raft_config *config) {
-    for (uint32_t i = 0; i < config->count; i++) {
-        add_candidates_of(x, &config->replicas[i].node, 1);
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if (row->flags != RAFT_LEARNER || groups_member_state(x->chunks->params.groups, row->node) != MEMBER_OUT) {
+            add_candidates_of(x, &row->node, 1);
+        }
     }
 }
 

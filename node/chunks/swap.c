@@ -14,6 +14,7 @@
 
 #include "node/base/container.h"
 #include "node/chunks/copies_internal.h"
+#include "node/groups/placement/absence.h"
 #include "node/groups/placement/slots.h"
 #include "node/machine/files/marks.h"
 
@@ -97,12 +98,25 @@ static void run_end(struct swap_run *run, enum swap_outcome outcome) {
     work(s);
 }
 
+/* An arc that was coded while a host was out may depend on that host's full copies, until it has its voters back. If
+ * one of those is a witness, it is decoded anyway. */
+static bool needs_full_copy(const struct groups *g, uint32_t group) {
+    struct absence_view view;
+    if (!groups_absence_view(g, group, NULL, &view)) {
+        return false;
+    }
+    return absence_bars_shard(&view, groups_self(g)) || groups_places_witness(g, group);
+}
+
 /* A full copy is worth keeping while another replica may have lost its shard. A scarce disk does not wait for replicas
  * that only miss chunks, because they may be waiting for space too. */
 static bool may_swap(const struct chunks *c, const struct digest *digest, uint8_t k) {
     const struct groups *g = c->params.groups;
     const uint32_t group = chunks_group_of(c, digest);
-    return groups_has_parity(g, group, k) && (disk_space_low(c->params.disk) || !groups_others_miss_chunks(g, group));
+    if (!groups_has_parity(g, group, k) || needs_full_copy(g, group)) {
+        return false;
+    }
+    return disk_space_low(c->params.disk) || !groups_others_miss_chunks(g, group);
 }
 
 /* ERR_NOT_FOUND: the copy was deleted meanwhile. */

@@ -13,6 +13,7 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
+#include "node/groups/placement/absence.h"
 #include "node/groups/placement/slots.h"
 
 #define RELEASE_MAGIC 0x52454c53u
@@ -109,6 +110,13 @@ static bool others_suffice(const struct chunks *c, const struct raft_config *con
     return others >= WITNESS_OTHERS_MIN && !raft_config_joint(config);
 }
 
+/* `config` is NULL for that of the local replica. */
+static bool stands_in_for_host(const struct chunks *c, uint32_t group, const struct raft_config *config) {
+    struct absence_view view;
+    const struct groups *g = c->params.groups;
+    return groups_absence_view(g, group, config, &view) && absence_bars_release(&view, groups_self(g));
+}
+
 static void config_committed(void *ctx, int status, const struct raft_config *config,
                              const struct command_result *result) {
     struct chunk_release *x = release_of(ctx);
@@ -117,7 +125,7 @@ static void config_committed(void *ctx, int status, const struct raft_config *co
     if (!continue_or_end(x, status)) {
         return;
     }
-    if (!others_suffice(c, config)) {
+    if (!others_suffice(c, config) || stands_in_for_host(c, x->group, config)) {
         release_end(x);
         return;
     }
@@ -220,6 +228,9 @@ static void release_begin(struct witness *w, const struct digest *digest) {
     }
     /* The local view only saves attempts that would fail. The leader's configuration decides. */
     if (groups_others_miss_chunks(c->params.groups, group) || !chunks_reach_route(c, group)) {
+        return;
+    }
+    if (stands_in_for_host(c, group, NULL)) {
         return;
     }
     CHECK(w->running < WITNESS_PAGE);

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/groups/health/coded.h"
 #include "node/groups/internal.h"
+#include "node/groups/placement/absence.h"
 
 const char *groups_name(uint32_t group, char out[GROUP_NAME_SIZE]) {
     if (group == GROUPS_ROOT) {
@@ -66,6 +68,21 @@ unsigned groups_placed_learners(const struct groups *g, uint32_t group, const ui
     return goal.learner_count;
 }
 
+bool groups_absence_view(const struct groups *g, uint32_t group, const struct raft_config *config,
+                         struct absence_view *out) {
+    const struct replica *r = g->replicas[group];
+    if (!r || !g->placement || !groups_has_feature(g, FEATURE_ABSENCES)) {
+        return false;
+    }
+    *out = (struct absence_view){.members = g->members,
+                                 .config = config ? config : raft_config(r->raft),
+                                 .replicas = placement_replicas(g->placement),
+                                 .placed_voters = groups_goal(g, group).voter_count,
+                                 .unlimited = placement_without_limits(g->placement, placed_arc(group)),
+                                 .is_coded = group != GROUPS_ROOT && (!r->marks_known || groups_has_marks(g, group))};
+    return true;
+}
+
 void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out) {
     *out = (struct machine_arc){.root = group == GROUPS_ROOT};
     if (!out->root) {
@@ -91,6 +108,10 @@ bool groups_zones_differ(const struct groups *g, uint32_t a, uint32_t b) {
 
 bool groups_is_gone(const struct groups *g, uint32_t node) {
     return groups_member_state(g, node) == MEMBER_GONE;
+}
+
+bool groups_is_absent(const struct groups *g, uint32_t node) {
+    return groups_member_state(g, node) == MEMBER_OUT && !peers_alive(g->params.peers, node);
 }
 
 bool groups_in_maintenance(const struct groups *g, uint32_t node) {

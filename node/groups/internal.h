@@ -611,6 +611,7 @@ struct replica *groups_replica(const struct groups *g, uint32_t group);
 const struct member *groups_member(const struct groups *g, uint32_t node);
 bool groups_in_maintenance(const struct groups *g, uint32_t node); /* Whether the node is in maintenance. */
 bool groups_is_gone(const struct groups *g, uint32_t node);        /* Whether the node was permanently removed. */
+bool groups_is_absent(const struct groups *g, uint32_t node);      /* Whether it is out, and unreachable. */
 uint32_t groups_other_members(const struct groups *g);             /* Counts the other members that are not gone. */
 /* Returns whether a majority of the voters with `flag` is reachable. The nodes in `without` count as
  * unreachable. */
@@ -933,7 +934,7 @@ bool groups_is_unfit(const struct groups *g, uint32_t node); /* Whether the node
 /* roles.c */
 bool roles_places_learner(const struct groups *g, uint32_t group, uint32_t node);
 /* Such a learner may stay one for ever. */
-bool roles_is_lasting_learner(const struct groups *g, uint32_t node, uint8_t flags);
+bool roles_is_lasting_learner(const struct groups *g, const struct raft_replica *row);
 /* Whether a node of the placement is reachable, and no other one must get its vote first. */
 bool roles_may_arrive(const struct replica *r, uint32_t node);
 /* Removes the witnesses from the new voters, unless the others are a majority or there are no others. */

@@ -60,7 +60,16 @@ bool survey_is_arriving(const struct roster *r, uint32_t arc, struct arc_nodes p
         return false; /* Its learner may be an old copy. */
     }
     const struct raft_replica *own = raft_config_find_node(raft_config(replica), r->swarm.self);
-    return !own || own->flags == RAFT_LEARNER;
+    return !own || (own->flags == RAFT_LEARNER && !own->is_kept);
+}
+
+/* A replica that is too full to follow its log still lists itself as a voter, so the route decides. */
+bool survey_is_kept(const struct roster *r, uint32_t arc) {
+    const struct groups *g = r->params.groups;
+    if (!groups_has_feature(g, FEATURE_ABSENCES) || groups_member_role(g, r->swarm.self) != MEMBER_STEADY) {
+        return false;
+    }
+    return local_replica(r, arc) && !route_has_node(groups_route(g, arc + 1), r->swarm.self);
 }
 
 static struct surveyed_node *node_of(struct space_survey *s, uint32_t node) {

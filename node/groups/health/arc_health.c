@@ -1,6 +1,7 @@
 /* Judges the health of the locally led groups: whether their followers keep up, and whether they match the
  * placement. */
 #include "node/groups/internal.h"
+#include "node/groups/placement/voter_plan_internal.h"
 
 const struct raft_progress *replica_progress_of(const struct raft_status *status, uint64_t id) {
     for (uint32_t i = 0; i < status->progress_count; i++) {
@@ -78,19 +79,38 @@ static bool is_excused(const struct groups *g, uint32_t node) {
     return node != g->self && !raft_nodes_alive(g->nodes, node) && groups_member_role(g, node) == MEMBER_PART_TIME;
 }
 
+/* Whether the replica is outside the placement, and stays for a member that is or was out (I27). */
+static bool is_retained(const struct replica *r, const struct raft_replica *row) {
+    if (groups_places(r->groups, r->group, row->node) || roles_places_learner(r->groups, r->group, row->node)) {
+        return false;
+    }
+    if (row->flags & RAFT_VOTER) {
+        return plan_keeps_vote(r, row);
+    }
+    if (!roles_is_lasting_learner(r->groups, row)) {
+        return false;
+    }
+    return groups_member_state(r->groups, row->node) == MEMBER_OUT || plan_keeps_replica(r, raft_config(r->raft), row);
+}
+
 /* A learner that has left before it joined the group is not expected. */
 static unsigned count_expected(const struct replica *r) {
+    const struct raft_config *config = raft_config(r->raft);
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(r->groups, r->group, &nodes);
+    for (uint32_t i = 0; i < config->count; i++) {
+        count += is_retained(r, &config->replicas[i]);
+    }
     for (unsigned i = groups_placed_learners(r->groups, r->group, &nodes); i-- > 0;) {
-        if (!is_excused(r->groups, nodes[i]) || raft_config_find_node(raft_config(r->raft), nodes[i])) {
+        if (!is_excused(r->groups, nodes[i]) || raft_config_find_node(config, nodes[i])) {
             count++;
         }
     }
     return count;
 }
 
-/* The absence of a part-time node leaves an arc healthy. The status counts the reachable copies separately. */
+/* The absence of a part-time node leaves an arc healthy, and so does a replica that stays for a member that is out.
+ * The status counts the reachable copies separately. */
 static bool is_healthy(const struct replica *r, bool taking_over) {
     struct raft_status status;
     const struct raft_config *config = raft_config(r->raft);
@@ -106,10 +126,10 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
         bool current = row->id == r->id || keeps_up(r, &status, row) || (taking_over && is_unqueried(r, &status, row));
-        if (!is_placed(r, row)) {
+        if (!is_placed(r, row) && !is_retained(r, row)) {
             return false;
         }
-        if (is_excused(r->groups, row->node)) {
+        if (is_excused(r->groups, row->node) || groups_member_state(r->groups, row->node) == MEMBER_OUT) {
             continue;
         }
         if (groups_is_unfit(r->groups, row->node) || missing_chunks_at(r->groups, row->node, r->group)) {

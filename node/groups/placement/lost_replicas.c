@@ -142,8 +142,11 @@ void serve_replica_dead(struct groups *g, struct peers_call *call, const struct 
         return;
     }
 
-    if (roles_is_lasting_learner(g, row->node, row->flags)) {
-        /* The leader tries to create it again. Its tombstone must not displace that of a voter. */
+    if (roles_is_lasting_learner(g, row)) {
+        /* The leader tries to create it again, or replaces it. Its tombstone must not displace that of a voter. */
+        if (row->is_kept) {
+            r->move.refused = row->id;
+        }
         defer_reconcile(r);
         peers_reply(call, 0, NULL, 0);
         return;
@@ -185,7 +188,7 @@ static bool has_lasting_learner(const struct replica *r) {
     const struct raft_config *config = raft_config(r->raft);
     const uint32_t *nodes = NULL;
     for (uint32_t i = 0; i < config->count; i++) {
-        if (roles_is_lasting_learner(r->groups, config->replicas[i].node, config->replicas[i].flags)) {
+        if (roles_is_lasting_learner(r->groups, &config->replicas[i])) {
             return true;
         }
     }

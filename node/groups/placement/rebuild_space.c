@@ -46,8 +46,14 @@ static bool arrives_without_drain(const struct groups *g, uint32_t group) {
     return true;
 }
 
+static bool is_kept_unplaced(const struct groups *g, uint32_t group) {
+    const struct replica *r = g->replicas[group];
+    const struct raft_replica *own = r ? raft_config_find(raft_config(r->raft), r->id) : NULL;
+    return own && own->is_kept && !groups_places(g, group, g->self);
+}
+
 static bool is_bounded(const struct groups *g, uint32_t group) {
-    return replaces_lost_voter(g, group) || arrives_without_drain(g, group);
+    return replaces_lost_voter(g, group) || arrives_without_drain(g, group) || is_kept_unplaced(g, group);
 }
 
 static bool fits(const struct groups *g, uint64_t size) {

@@ -14,7 +14,7 @@
  * does a survivor, if a voter is lost and its assigned successor is a newcomer (substitute.c).
  *
  * A part-time node that the placement gives no vote stays a learner, or becomes one. So does the witness of a last
- * server. Moves ignore such learners. */
+ * server, and a voter that is out while its replica must stay (absence.h). Moves ignore such learners. */
 #include <string.h>
 
 #include "crypto/minmax.h"
@@ -77,7 +77,8 @@ static uint32_t substitute(const struct replica *r, const struct raft_config *co
 static bool is_wanted(const struct replica *r, const struct raft_config *config, const struct goal *goal,
                       uint32_t node) {
     if (goal_has(goal, node)) {
-        return groups_member_role(r->groups, node) == MEMBER_STEADY || roles_may_arrive(r, node);
+        const bool is_kept = raft_config_find_node(config, node)->is_kept;
+        return (groups_member_role(r->groups, node) == MEMBER_STEADY && !is_kept) || roles_may_arrive(r, node);
     }
     if (substitute_restores(r, config, node)) {
         return true;
@@ -253,24 +254,26 @@ static bool drop_learner(struct replica *r, const struct raft_config *now, const
     return true;
 }
 
-static bool swap_voters(struct replica *r, const struct raft_config *joint) {
-    if (!propose(r, joint)) {
+static bool swap_voters(struct replica *r, const struct raft_config *planned) {
+    struct raft_config joint = *planned;
+    plan_demote(r, &joint);
+    if (!propose(r, &joint)) {
         return false;
     }
-    for (uint32_t i = 0; i < joint->count; i++) {
-        if (joint->replicas[i].flags == RAFT_VOTER_OLD) {
-            note_removed(r, &joint->replicas[i]);
+    for (uint32_t i = 0; i < joint.count; i++) {
+        if (joint.replicas[i].flags == RAFT_VOTER_OLD) {
+            note_removed(r, &joint.replicas[i]);
         }
     }
     return true;
 }
 
 /* The learner's node may have lost the replica with its disk. If it was recreated empty, the leader's match index for
- * it is too high, so it must be replaced. */
-static bool is_unusable(const struct replica *r, const struct raft_status *status, uint64_t learner) {
-    const struct raft_progress *progress = replica_progress_of(status, learner);
-    const bool lost_state = progress && progress->match > 0 && progress->missing == RAFT_EMPTY;
-    return r->move.refused == learner || r->move.dead == learner || lost_state;
+ * it is too high, so it must be replaced. A kept learner is never recreated, so an empty one still has its log. */
+static bool is_unusable(const struct replica *r, const struct raft_status *status, const struct raft_replica *learner) {
+    const struct raft_progress *progress = replica_progress_of(status, learner->id);
+    const bool is_empty = progress && progress->match > 0 && progress->missing == RAFT_EMPTY;
+    return r->move.refused == learner->id || r->move.dead == learner->id || (is_empty && !learner->is_kept);
 }
 
 /* A full node must neither replace a voter that could stay nor enlarge the quorum (I22). */
@@ -351,7 +354,7 @@ static bool swap_can_end(struct replica *r, const struct raft_config *joint) {
 static bool prepare_learner(struct replica *r, const struct raft_status *status, const struct raft_replica *learner) {
     const struct raft_progress *progress = replica_progress_of(status, learner->id);
     bool inactive = !progress || !progress->active;
-    if (r->move.created != learner->id || inactive) {
+    if (!learner->is_kept && (r->move.created != learner->id || inactive)) {
         send_request(r, learner->node, OP_REPLICA_CREATE, learner->id, raft_config(r->raft)->index);
         return false;
     }
@@ -375,7 +378,7 @@ static bool prepare_learner(struct replica *r, const struct raft_status *status,
 /* Takes the learner's next step: drop it, prepare it, or promote it. */
 static void advance_learner(struct replica *r, const struct raft_status *status, const struct raft_config *config,
                             const struct raft_replica *learner, const struct goal *goal) {
-    if (!is_wanted(r, config, goal, learner->node) || is_unusable(r, status, learner->id) ||
+    if (!is_wanted(r, config, goal, learner->node) || is_unusable(r, status, learner) ||
         learner_blocks_others(r, config, learner, goal)) {
         (void)drop_learner(r, config, learner); /* A tombstone is permanent, so a new learner gets another id. */
         return;
@@ -502,7 +505,7 @@ static const struct raft_replica *moving_learner(const struct replica *r, const 
             continue;
         }
         if (!is_wanted(r, config, goal, row->node)) {
-            if (roles_is_lasting_learner(r->groups, row->node, row->flags)) {
+            if (roles_is_lasting_learner(r->groups, row)) {
                 continue;
             }
             return row;
@@ -575,8 +578,8 @@ static enum replica_progress drop_voters(struct replica *r, const struct raft_co
 static const struct raft_replica *useless_learner(const struct replica *r, const struct raft_status *status,
                                                   const struct raft_config *config, const struct goal *goal) {
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
-        const bool is_kept = goal_has(goal, row->node) || roles_is_lasting_learner(r->groups, row->node, row->flags);
-        if (row->flags == RAFT_LEARNER && (!is_kept || is_unusable(r, status, row->id))) {
+        const bool is_kept = goal_has(goal, row->node) || roles_is_lasting_learner(r->groups, row);
+        if (row->flags == RAFT_LEARNER && (!is_kept || is_unusable(r, status, row))) {
             return row;
         }
     }
@@ -685,7 +688,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
     }
 
     const struct raft_replica *extra = plan_surplus_voter(r, config, &goal, 0);
-    if (extra && plan_count_voters(config) > goal.count) {
+    if (extra && plan_count_voters(config) > goal.count && !plan_keeps_vote(r, extra)) {
         const struct raft_config joint = plan_removal(r, config, extra->id);
         return drop_voters(r, &joint, extra, may_start);
     }
@@ -700,7 +703,19 @@ static void create_if_inactive(struct replica *r, const struct raft_status *stat
     }
 }
 
-/* Adds, creates and drops the learners of part-time nodes. An absent one needs nothing until groups_peer_alive.
+static bool learner_stays(const struct replica *r, const struct raft_config *config, const struct raft_replica *row) {
+    const struct groups *g = r->groups;
+    const struct goal goal = goal_of(r);
+    if (roles_places_learner(g, r->group, row->node) || goal_has(&goal, row->node)) {
+        return true;
+    }
+    if (plan_count_voters(config) < goal.count && groups_member_state(g, row->node) == MEMBER_UP) {
+        return true; /* It is a spare copy while a voter is missing. */
+    }
+    return plan_keeps_replica(r, config, row);
+}
+
+/* Adds, creates and drops the lasting learners. An absent one needs nothing until groups_peer_alive.
  * peers_alive() can become true later than that event, so it must not decide that the group is settled. */
 static enum replica_progress step_learners(struct replica *r, const struct raft_status *status, bool may_start) {
     const struct groups *g = r->groups;
@@ -708,19 +723,16 @@ static enum replica_progress step_learners(struct replica *r, const struct raft_
     enum replica_progress progress = SETTLED;
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
-        if (!roles_is_lasting_learner(g, row->node, row->flags)) {
+        if (!roles_is_lasting_learner(g, row)) {
             continue;
         }
-        const bool is_placed = roles_places_learner(g, r->group, row->node) || groups_places(g, r->group, row->node);
-        const bool is_spare_copy =
-            plan_count_voters(config) < goal_of(r).count && groups_member_state(g, row->node) == MEMBER_UP;
-        if (!(is_placed || is_spare_copy) || is_unusable(r, status, row->id)) {
+        if (!learner_stays(r, config, row) || is_unusable(r, status, row)) {
             if (!drop_learner(r, config, row)) {
                 return WAITING;
             }
             return MOVING;
         }
-        if (raft_nodes_alive(g->nodes, row->node) && !replica_caught_up(status, row->id)) {
+        if (!row->is_kept && raft_nodes_alive(g->nodes, row->node) && !replica_caught_up(status, row->id)) {
             create_if_inactive(r, status, row);
             progress = WAITING;
         }

@@ -11,8 +11,11 @@ static bool keeps_metadata(const struct groups *g, uint32_t node) {
     return member && member->role == MEMBER_WITNESS && member->fit.keeps_metadata;
 }
 
-bool roles_is_lasting_learner(const struct groups *g, uint32_t node, uint8_t flags) {
-    return flags == RAFT_LEARNER && (groups_member_role(g, node) == MEMBER_PART_TIME || keeps_metadata(g, node));
+bool roles_is_lasting_learner(const struct groups *g, const struct raft_replica *row) {
+    if (row->flags != RAFT_LEARNER) {
+        return false;
+    }
+    return row->is_kept || groups_member_role(g, row->node) == MEMBER_PART_TIME || keeps_metadata(g, row->node);
 }
 
 /* Nodes get their votes in the order of enum member_role. The quorum may need a part-time node until the witness

@@ -4,6 +4,7 @@
 #include "node/base/shard.h"
 #include "crypto/minmax.h"
 #include "node/groups/internal.h"
+#include "node/groups/placement/absence.h"
 #include "node/groups/placement/guards_internal.h"
 
 _Static_assert(RAFT_REPLICAS_MAX < RAFT_SLOTS, "a slot is always free");
@@ -63,7 +64,11 @@ bool groups_places_witness(const struct groups *g, uint32_t group) {
 
 uint8_t groups_placed_k(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
+    struct absence_view view;
     if (groups_places_witness(g, group)) {
+        return 0;
+    }
+    if (groups_absence_view(g, group, NULL, &view) && absence_bars_coding(&view)) {
         return 0;
     }
 

@@ -19,8 +19,9 @@ uint64_t groups_free_id(const struct raft_config *config);
  * share a slot, which only an older release can have caused. */
 uint8_t groups_code_k(const struct raft_config *config);
 bool groups_places_witness(const struct groups *g, uint32_t group);
-/* The k that the group will have when it has reached its placement; 0: too few replicas, a witness, or no placement.
- * A joint configuration cannot be undone, so a leader that is dropping a voter returns at most the k without it. */
+/* The k that the group will have when it has reached its placement; 0: too few replicas, a witness, no placement, or
+ * absence_bars_coding. A joint configuration cannot be undone, so a leader that is dropping a voter returns at most the
+ * k without it. */
 uint8_t groups_placed_k(const struct groups *g, uint32_t group);
 
 /* Whether the local replica's group is not joint, and has more than k voters, which are all reachable. */

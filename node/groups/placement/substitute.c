@@ -159,7 +159,8 @@ static const struct member *awaited_newcomer(const struct replica *r, const stru
 
 static bool has_substitute(const struct replica *r, const struct raft_config *config) {
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
-        if (row->flags == RAFT_LEARNER && !groups_places(r->groups, r->group, row->node)) {
+        const bool is_out = groups_member_state(r->groups, row->node) == MEMBER_OUT;
+        if (row->flags == RAFT_LEARNER && !is_out && !groups_places(r->groups, r->group, row->node)) {
             return true;
         }
     }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "node/groups/placement/absence.h"
 #include "node/groups/placement/guards_internal.h"
 
 struct goal goal_of(const struct replica *r) {
@@ -135,6 +136,7 @@ struct raft_config plan_joint(const struct replica *r, const struct raft_config 
         struct raft_replica *row = &config.replicas[i];
         if (row->id == learner) {
             row->flags = RAFT_VOTER;
+            row->is_kept = false;
         } else if (row->flags & RAFT_VOTER) {
             row->flags = row->id == leaving ? RAFT_VOTER_OLD : RAFT_VOTER | RAFT_VOTER_OLD;
         }
@@ -166,6 +168,7 @@ struct raft_config plan_direct(const struct replica *r, const struct raft_config
         const bool voted = row->flags & RAFT_VOTER;
         if (goal_has(goal, row->node)) {
             row->flags = voted ? RAFT_VOTER | RAFT_VOTER_OLD : RAFT_VOTER;
+            row->is_kept = false;
         } else if (voted) {
             const bool stays = roles_places_learner(r->groups, r->group, row->node);
             row->flags = stays ? RAFT_VOTER_OLD | RAFT_LEARNER : RAFT_VOTER_OLD;
@@ -193,4 +196,26 @@ bool plan_must_be_direct(const struct replica *r, const struct raft_config *conf
     }
     const struct raft_config joint = plan_removal(r, config, extra->id);
     return !domain_guard_may_enter(r, &joint);
+}
+
+/* ---- members that are or were out (I27) -------------------------------------------------------------------------- */
+
+bool plan_keeps_replica(const struct replica *r, const struct raft_config *config, const struct raft_replica *row) {
+    struct absence_view view;
+    return groups_absence_view(r->groups, r->group, config, &view) && absence_keeps_replica(&view, row);
+}
+
+bool plan_keeps_vote(const struct replica *r, const struct raft_replica *row) {
+    struct absence_view view;
+    return groups_absence_view(r->groups, r->group, NULL, &view) && absence_keeps_vote(&view, row);
+}
+
+/* The other roles need no mark, because their learners last anyway. */
+void plan_demote(const struct replica *r, struct raft_config *joint) {
+    for (struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {
+        if (row->flags == RAFT_VOTER_OLD && row->id != r->move.dead && plan_keeps_replica(r, joint, row)) {
+            row->flags |= RAFT_LEARNER;
+            row->is_kept = groups_member_role(r->groups, row->node) == MEMBER_STEADY;
+        }
+    }
 }

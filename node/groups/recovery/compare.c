@@ -449,7 +449,8 @@ static bool poll_step(struct groups *g) {
     return false;
 }
 
-/* Starts collecting digests. A replica that is unreachable or corrupt supplies none, but counts in the group's size. */
+/* Starts collecting digests. A replica that is unreachable or corrupt supplies none, but counts in the group's size.
+ * That of a member that is out does not count, because it may prevent a majority for ever. */
 static void poll_begin(struct replica *r, uint64_t index, uint64_t term) {
     struct groups *g = r->groups;
     struct poll *poll = &g->compare.poll;
@@ -457,7 +458,10 @@ static void poll_begin(struct replica *r, uint64_t index, uint64_t term) {
     *poll = (struct poll){
         .group = r->group, .replica = r->id, .index = index, .term = term, .began_ms = clock_now_ms(g->params.clock)};
     for (uint32_t i = 0; i < config->count; i++) {
-        poll->rows[poll->count++] = (struct poll_row){.id = config->replicas[i].id, .node = config->replicas[i].node};
+        const struct raft_replica *row = &config->replicas[i];
+        if (!groups_is_absent(g, row->node)) {
+            poll->rows[poll->count++] = (struct poll_row){.id = row->id, .node = row->node};
+        }
     }
 }
 

@@ -108,7 +108,7 @@ static struct raft_config forced_config(const struct replica *r, const struct re
         const struct raft_replica *row = raft_config_find_node(raft_config(r->raft), order->learners[i]);
         if (row && row->id != r->id && !raft_config_find_node(&config, row->node)) {
             config.replicas[config.count++] =
-                (struct raft_replica){.id = row->id, .node = row->node, .flags = RAFT_LEARNER};
+                (struct raft_replica){.id = row->id, .node = row->node, .flags = RAFT_LEARNER, .is_kept = row->is_kept};
         }
     }
     return config;

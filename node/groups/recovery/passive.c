@@ -96,11 +96,17 @@ static bool placed_quorum_confirmed(const struct groups *g, uint32_t group) {
     return others > 0 && 2 * confirmed > count;
 }
 
+/* A group may keep the learner of a member that is out for ever. */
+static bool is_awaited(const struct groups *g, const struct raft_replica *row) {
+    const bool is_out_learner = row->flags == RAFT_LEARNER && groups_member_state(g, row->node) == MEMBER_OUT;
+    return !is_out_learner && !node_confirmed(g, row->node);
+}
+
 /* Every voter that has not confirmed this incarnation is gone according to an intact table, and their successors have
  * confirmed it. */
 static bool successors_confirmed(const struct groups *g, uint32_t group, const struct raft_config *config) {
     for (uint32_t i = 0; i < config->count; i++) {
-        if (!node_confirmed(g, config->replicas[i].node) && !groups_is_gone(g, config->replicas[i].node)) {
+        if (is_awaited(g, &config->replicas[i]) && !groups_is_gone(g, config->replicas[i].node)) {
             return false;
         }
     }
@@ -122,7 +128,7 @@ bool replica_is_sole_voter(const struct replica *r) {
  * peer may be the only one that received a lost vote or acknowledgement. */
 static bool all_confirmed(const struct groups *g, const struct raft_config *config) {
     for (uint32_t i = 0; i < config->count; i++) {
-        if (!node_confirmed(g, config->replicas[i].node)) {
+        if (is_awaited(g, &config->replicas[i])) {
             return false;
         }
     }

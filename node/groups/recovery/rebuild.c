@@ -23,10 +23,11 @@ bool rebuild_is_last_copy(const struct replica *r) {
         return false;
     }
     for (uint32_t i = 0; i < status.progress_count; i++) {
-        if (roles_is_lasting_learner(r->groups, status.progress[i].node, status.progress[i].flags)) {
+        const struct raft_replica *row = raft_config_find(raft_config(r->raft), status.progress[i].id);
+        if (roles_is_lasting_learner(r->groups, row) || groups_is_absent(r->groups, row->node)) {
             continue; /* It cannot take over. */
         }
-        if (status.progress[i].missing == RAFT_INTACT && !groups_is_gone(r->groups, status.progress[i].node)) {
+        if (status.progress[i].missing == RAFT_INTACT && !groups_is_gone(r->groups, row->node)) {
             return false;
         }
     }

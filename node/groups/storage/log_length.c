@@ -15,14 +15,15 @@ bool replica_backpressured(const struct replica *r) {
     return r->commit > r->saved && (too_long || too_long_together);
 }
 
-/* Returns the active voter with the lowest match index, or NULL. Learners and voters that are receiving a snapshot do
- * not count. */
+/* Returns the active voter with the lowest match index, or NULL. A kept learner counts as one, because only the log or
+ * a snapshot can free its space (I21). A replica that is receiving a snapshot does not count. */
 static const struct raft_progress *slowest_voter(struct replica *r, const struct raft_status *status) {
     const struct raft_progress *slowest = NULL;
     for (uint32_t i = 0; i < status->progress_count; i++) {
         const struct raft_progress *progress = &status->progress[i];
-        bool counts = progress->active && !progress->snapshot && progress->id != r->id &&
-                      (progress->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
+        const struct raft_replica *row = raft_config_find(raft_config(r->raft), progress->id);
+        const bool is_voter = row->flags != RAFT_LEARNER || row->is_kept;
+        const bool counts = is_voter && progress->active && !progress->snapshot && progress->id != r->id;
         if (progress->snapshot && progress->id == r->slow.replica) {
             r->slow.replica = 0; /* Its progress timer restarts after the snapshot. */
         }

@@ -1,0 +1,174 @@
+#include "node/groups/placement/absence.h"
+
+#include "crypto/check.h"
+#include "crypto/minmax.h"
+#include "node/base/shard.h"
+
+struct node_set {
+    uint32_t nodes[RAFT_REPLICAS_MAX];
+    unsigned count;
+};
+
+/* The replicas of an arc, by the part that they can play. */
+struct arc_roll {
+    unsigned voter_count;    /* in any state */
+    struct node_set serving; /* the voters that are up */
+    struct node_set holders; /* those of them that are no witness */
+    struct node_set absent;  /* the data nodes that are out, or kept as learners since they were */
+};
+
+static void add_node(struct node_set *set, uint32_t node) {
+    CHECK(set->count < RAFT_REPLICAS_MAX);
+    set->nodes[set->count++] = node;
+}
+
+static struct arc_roll roll_of(const struct absence_view *view) {
+    const struct raft_config *config = view->config;
+    struct arc_roll roll = {0};
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        const struct member *member = members_find(view->members, row->node);
+        const bool votes = row->flags & RAFT_VOTER;
+        roll.voter_count += votes;
+        if (!member) {
+            continue;
+        }
+        if (votes && member_serves(member)) {
+            add_node(&roll.serving, row->node);
+        }
+        if (member->role == MEMBER_WITNESS) {
+            continue;
+        }
+        if (votes && member_serves(member)) {
+            add_node(&roll.holders, row->node);
+        } else if (member->state == MEMBER_OUT || (row->is_kept && member_serves(member))) {
+            add_node(&roll.absent, row->node);
+        }
+    }
+    return roll;
+}
+
+static unsigned count_outside(const struct absence_view *view, const struct node_set *set,
+                              struct member_domain domain) {
+    unsigned count = 0;
+    for (unsigned i = 0; i < set->count; i++) {
+        count += !members_in_domain(view->members, domain, set->nodes[i]);
+    }
+    return count;
+}
+
+static unsigned count_domains(const struct absence_view *view, const struct node_set *set, enum domain_kind kind) {
+    struct node_set firsts = {0};
+    for (unsigned i = 0; i < set->count; i++) {
+        if (count_outside(view, &firsts, (struct member_domain){set->nodes[i], kind}) == firsts.count) {
+            add_node(&firsts, set->nodes[i]);
+        }
+    }
+    return firsts.count;
+}
+
+/* Whether `node` is on a host or in a zone that the set lacks, while the set has fewer than the replica count. */
+static bool adds_domain(const struct absence_view *view, const struct node_set *set, uint32_t node) {
+    for (enum domain_kind kind = DOMAIN_HOST; kind <= DOMAIN_ZONE; kind++) {
+        const bool is_lacking = count_outside(view, set, (struct member_domain){node, kind}) == set->count;
+        if (is_lacking && count_domains(view, set, kind) < view->replicas) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the loss of some host or zone spares `node`, and leaves at least `least` holders, but fewer than `below`. */
+static bool some_loss_leaves(const struct absence_view *view, const struct arc_roll *roll, uint32_t node,
+                             unsigned least, unsigned below) {
+    for (enum domain_kind kind = DOMAIN_HOST; kind <= DOMAIN_ZONE; kind++) {
+        for (unsigned i = 0; i < roll->holders.count; i++) {
+            const struct member_domain lost = {roll->holders.nodes[i], kind};
+            const unsigned left = count_outside(view, &roll->holders, lost);
+            if (!members_in_domain(view->members, lost, node) && left >= least && left < below) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- replicas and votes ------------------------------------------------------------------------------------------ */
+
+static bool voters_are_restored(const struct absence_view *view, const struct arc_roll *roll) {
+    const struct arc_nodes present = {.voters = roll->serving.nodes, .voter_count = roll->serving.count};
+    const struct arc_nodes placed = {.voters = view->unlimited.voters, .voter_count = view->unlimited.voter_count};
+    return strength_reaches(strength_of(view->members, present), strength_of(view->members, placed));
+}
+
+static bool keeps_data_node(const struct absence_view *view, const struct arc_roll *roll,
+                            const struct raft_replica *row, enum member_state state) {
+    if (state == MEMBER_UP) {
+        return row->is_kept && !voters_are_restored(view, roll);
+    }
+    if (adds_domain(view, &roll->holders, row->node)) {
+        return true;
+    }
+    return view->is_coded && some_loss_leaves(view, roll, row->node, 0, shard_k(roll->voter_count));
+}
+
+bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row) {
+    const struct member *member = members_find(view->members, row->node);
+    CHECK(!(row->flags & RAFT_VOTER));
+    if (!member || (member->state != MEMBER_UP && member->state != MEMBER_OUT)) {
+        return false;
+    }
+    if (view->config->count == RAFT_REPLICAS_MAX) {
+        return false; /* A rebuild needs a row for its learner. */
+    }
+
+    const struct arc_roll roll = roll_of(view);
+    if (member->role != MEMBER_WITNESS) {
+        return keeps_data_node(view, &roll, row, member->state);
+    }
+    /* A witness also loses its seat when the second host goes out, and then has the only current names elsewhere. */
+    const bool is_absence = member->state == MEMBER_OUT || roll.absent.count > 0;
+    return is_absence && adds_domain(view, &roll.serving, row->node);
+}
+
+bool absence_keeps_vote(const struct absence_view *view, const struct raft_replica *row) {
+    const struct member *member = members_find(view->members, row->node);
+    const struct arc_roll roll = roll_of(view);
+    const unsigned left = roll.voter_count - 1;
+    CHECK(row->flags & RAFT_VOTER);
+    if (!member || member->state != MEMBER_OUT) {
+        return false;
+    }
+    /* An even number of voters needs as large a quorum as one more. */
+    return left == view->placed_voters && left % 2 == 0 && left < view->replicas;
+}
+
+/* ---- chunks ------------------------------------------------------------------------------------------------------ */
+
+bool absence_bars_coding(const struct absence_view *view) {
+    const struct arc_roll roll = roll_of(view);
+    const unsigned k = shard_k(MIN(view->placed_voters, roll.voter_count));
+    if (k >= shard_k(MIN(roll.holders.count + roll.absent.count, view->replicas))) {
+        return false;
+    }
+    for (unsigned i = 0; i < roll.absent.count; i++) {
+        if (some_loss_leaves(view, &roll, roll.absent.nodes[i], 1, k)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool absence_bars_shard(const struct absence_view *view, uint32_t node) {
+    const struct raft_replica *row = raft_config_find_node(view->config, node);
+    if (!row || !row->is_kept) {
+        return false;
+    }
+    const struct arc_roll roll = roll_of(view);
+    const unsigned other_shards = MAX(shard_k(roll.voter_count), 1) - 1;
+    return some_loss_leaves(view, &roll, node, 0, other_shards);
+}
+
+bool absence_bars_release(const struct absence_view *view, uint32_t node) {
+    const struct arc_roll roll = roll_of(view);
+    return roll.absent.count > 0 && some_loss_leaves(view, &roll, node, 0, 1);
+}

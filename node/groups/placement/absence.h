@@ -1,0 +1,36 @@
+/*
+ * What a group keeps for a member that is or was out (I27). ../ABSENCE.md gives the rules and their reasons. The
+ * functions that take a struct absence_view are pure.
+ */
+#ifndef SHOAL_GROUPS_ABSENCE_H
+#define SHOAL_GROUPS_ABSENCE_H
+
+#include "node/groups/groups.h"
+
+/* One arc. In a joint configuration, the voters are those of the new half. */
+struct absence_view {
+    const struct members *members;
+    const struct raft_config *config;
+    unsigned replicas;
+    unsigned placed_voters;     /* of its goal */
+    struct arc_nodes unlimited; /* its placement without limits */
+    bool is_coded;              /* it has shards, or may have */
+};
+
+/* Whether a row of the configuration that has no vote must stay as a learner. */
+bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row);
+/* Whether a voter outside the goal keeps its vote. */
+bool absence_keeps_vote(const struct absence_view *view, const struct raft_replica *row);
+/* Whether the arc must hold whole copies, because a narrower code would make the shards of absent members useless. */
+bool absence_bars_coding(const struct absence_view *view);
+/* Whether the replica on `node` must keep a whole copy that its shard could replace. */
+bool absence_bars_shard(const struct absence_view *view, uint32_t node);
+/* Whether the witness on `node` must keep the chunks that all other voters have. */
+bool absence_bars_release(const struct absence_view *view, uint32_t node);
+
+/* Returns false if the rules do not apply: the swarm's protocol is too old, or the node lacks a placement or a replica.
+ * The view borrows `config`. If that is NULL, it shows the local replica's. */
+bool groups_absence_view(const struct groups *g, uint32_t group, const struct raft_config *config,
+                         struct absence_view *out);
+
+#endif
