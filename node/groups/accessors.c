@@ -110,10 +110,6 @@ bool groups_is_gone(const struct groups *g, uint32_t node) {
     return groups_member_state(g, node) == MEMBER_GONE;
 }
 
-bool groups_is_absent(const struct groups *g, uint32_t node) {
-    return groups_member_state(g, node) == MEMBER_OUT && !peers_alive(g->params.peers, node);
-}
-
 bool groups_in_maintenance(const struct groups *g, uint32_t node) {
     const struct member *member = groups_member(g, node);
     return member && member->away_until_ms > 0;

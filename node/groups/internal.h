@@ -611,7 +611,6 @@ struct replica *groups_replica(const struct groups *g, uint32_t group);
 const struct member *groups_member(const struct groups *g, uint32_t node);
 bool groups_in_maintenance(const struct groups *g, uint32_t node); /* Whether the node is in maintenance. */
 bool groups_is_gone(const struct groups *g, uint32_t node);        /* Whether the node was permanently removed. */
-bool groups_is_absent(const struct groups *g, uint32_t node);      /* Whether it is out, and unreachable. */
 uint32_t groups_other_members(const struct groups *g);             /* Counts the other members that are not gone. */
 /* Returns whether a majority of the voters with `flag` is reachable. The nodes in `without` count as
  * unreachable. */

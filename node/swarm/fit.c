@@ -33,6 +33,7 @@ struct fit_look {
     struct node_space disk;
     uint32_t placed;            /* arcs */
     uint32_t arriving, leaving; /* arcs */
+    uint32_t kept;              /* the arriving arcs in which it has stayed a learner while it was out */
     uint32_t declined;          /* further arcs that it would have without limits */
     uint64_t fitting;           /* arcs of the mean size that reach the target fill */
     bool is_full;
@@ -208,6 +209,9 @@ static uint64_t find_safe_limit(const struct fit_look *look, uint64_t arcs) {
         const uint64_t growth_bytes = (look->disk.space_bytes - look->disk.used_bytes) / look->placed;
         return limit_may_fall(s, arcs, s->arc_bytes + growth_bytes) ? arcs : NO_LIMIT;
     }
+    if (look->kept > 0 && s->has_leaver && (look->is_full || look->is_paused)) {
+        return 0; /* A rebuild needs the seats that wait for it (I26). The groups keep its copies despite the limit. */
+    }
     const uint64_t candidates[] = {limit_worth_taking(s, arcs), arcs, look->placed - look->arriving};
     for (size_t i = 0; i < COUNT_OF(candidates); i++) {
         if (limit_may_fall(s, candidates[i], s->arc_bytes)) {
@@ -293,6 +297,7 @@ static void count_moves(struct fit_look *look, uint32_t arc) {
     const bool votes = route_has_node(groups_route(r->params.groups, arc + 1), self);
     if (arc_nodes_has_voter(goal, self)) {
         look->arriving += !votes;
+        look->kept += survey_is_kept(r, arc);
         return;
     }
     if (arc_nodes_has_learner(goal, self)) {

@@ -7,16 +7,12 @@
 
 /* ---- comparing placements ---------------------------------------------------------------------------------------- */
 
-/* Whether a node that was out may give up the seats that wait for it. Its replicas stay in any case (I27). */
-enum kept_seats { SEATS_STAY, SEATS_YIELD };
-
 /* Only an arc that has yet to arrive here may stay below its placement. A lost or draining voter counts as present,
  * because its copy must be replaced. */
-static struct arc_strength strength_to_keep(const struct roster *r, uint32_t arc, enum kept_seats seats) {
+static struct arc_strength strength_to_keep(const struct roster *r, uint32_t arc) {
     const struct route *route = groups_route(r->params.groups, arc + 1);
     const struct arc_nodes placed = placement_nodes(r->placement, arc);
-    const bool yields_seat = seats == SEATS_YIELD && survey_is_kept(r, arc);
-    if (!survey_is_arriving(r, arc, placed) && !yields_seat) {
+    if (!survey_is_arriving(r, arc, placed)) {
         return strength_of(r->members, placed);
     }
     uint32_t learners[PLACEMENT_REPLICAS_MAX];
@@ -29,10 +25,20 @@ static struct arc_strength strength_to_keep(const struct roster *r, uint32_t arc
     return strength_min(strength_of(r->members, present), strength_of(r->members, placed));
 }
 
-static bool keeps_every_arc(const struct space_survey *s, const struct placement *trial, enum kept_seats seats) {
+/* A kept learner is dropped once the voters are as strong as the placement without limits (I27). */
+static bool endangers_kept_replica(const struct roster *r, const struct placement *trial, uint32_t arc) {
+    if (!survey_is_kept(r, arc)) {
+        return false;
+    }
+    return !strength_reaches(strength_of(r->members, placement_without_limits(trial, arc)),
+                             strength_of(r->members, placement_without_limits(r->placement, arc)));
+}
+
+static bool keeps_every_arc(const struct space_survey *s, const struct placement *trial) {
     for (uint32_t arc = 0; arc < s->arcs; arc++) {
         const struct arc_strength strength = strength_of(s->roster->members, placement_nodes(trial, arc));
-        if (!strength_reaches(strength, strength_to_keep(s->roster, arc, seats))) {
+        if (!strength_reaches(strength, strength_to_keep(s->roster, arc)) ||
+            endangers_kept_replica(s->roster, trial, arc)) {
             return false;
         }
     }
@@ -98,7 +104,6 @@ static uint32_t limit_overloaded(struct space_survey *s, const struct placement 
 
 bool limit_may_fall(struct space_survey *s, uint64_t arcs, uint64_t arc_bytes) {
     const bool gives_up_nothing = s->own_replicas == 0 && !s->has_leaver;
-    const enum kept_seats seats = s->has_leaver ? SEATS_YIELD : SEATS_STAY; /* A rebuild may need them (I26). */
     set_limit(s, begin_trial(s), arcs);
     for (int round = 0; round < ROUNDS_MAX; round++) {
         struct placement *trial = place_trial(s);
@@ -106,7 +111,7 @@ bool limit_may_fall(struct space_survey *s, uint64_t arcs, uint64_t arc_bytes) {
             return false;
         }
         const bool is_void = placement_load(trial, s->roster->swarm.self) > arcs;
-        const bool holds = !is_void && (gives_up_nothing || keeps_every_arc(s, trial, seats));
+        const bool holds = !is_void && (gives_up_nothing || keeps_every_arc(s, trial));
         const uint32_t overloaded = limit_overloaded(s, trial, arc_bytes);
         placement_free(trial);
         if (!holds || gives_up_nothing || overloaded == 0) {
@@ -122,7 +127,7 @@ static bool is_safe_trial(const struct space_survey *s) {
         return false;
     }
     const bool is_safe =
-        keeps_every_arc(s, trial, SEATS_STAY) || is_gain(weakest_of(s, trial), weakest_of(s, s->roster->placement));
+        keeps_every_arc(s, trial) || is_gain(weakest_of(s, trial), weakest_of(s, s->roster->placement));
     placement_free(trial);
     return is_safe;
 }

@@ -63,13 +63,18 @@ bool survey_is_arriving(const struct roster *r, uint32_t arc, struct arc_nodes p
     return !own || (own->flags == RAFT_LEARNER && !own->is_kept);
 }
 
-/* A replica that is too full to follow its log still lists itself as a voter, so the route decides. */
+/* A replica that has yet to learn of its demotion still lists itself as a voter. */
 bool survey_is_kept(const struct roster *r, uint32_t arc) {
     const struct groups *g = r->params.groups;
-    if (!groups_has_feature(g, FEATURE_ABSENCES) || groups_member_role(g, r->swarm.self) != MEMBER_STEADY) {
+    const struct raft *replica = local_replica(r, arc);
+    if (!replica || !groups_has_feature(g, FEATURE_ABSENCES)) {
         return false;
     }
-    return local_replica(r, arc) && !route_has_node(groups_route(g, arc + 1), r->swarm.self);
+    const struct raft_replica *own = raft_config_find_node(raft_config(replica), r->swarm.self);
+    if (!own || own->flags == RAFT_LEARNER) {
+        return own && own->is_kept;
+    }
+    return !route_has_node(groups_route(g, arc + 1), r->swarm.self);
 }
 
 static struct surveyed_node *node_of(struct space_survey *s, uint32_t node) {

@@ -20,7 +20,7 @@ void survey_anticipate(const struct roster *r, struct member *row);
 uint64_t survey_data_bytes(const struct member *row, uint64_t used_bytes); /* without the file of an empty journal */
 /* Whether this node has yet to receive the copy that `placed` gives it. */
 bool survey_is_arriving(const struct roster *r, uint32_t arc, struct arc_nodes placed);
-/* For an arc that is not arriving: whether this node has a replica without a vote, because it was out. */
+/* Whether this node has a replica of the arc, but has lost its vote while it was out. */
 bool survey_is_kept(const struct roster *r, uint32_t arc);
 
 struct surveyed_node {

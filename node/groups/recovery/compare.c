@@ -459,7 +459,7 @@ static void poll_begin(struct replica *r, uint64_t index, uint64_t term) {
         .group = r->group, .replica = r->id, .index = index, .term = term, .began_ms = clock_now_ms(g->params.clock)};
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
-        if (!groups_is_absent(g, row->node)) {
+        if (row->id == r->id || groups_member_state(g, row->node) != MEMBER_OUT) {
             poll->rows[poll->count++] = (struct poll_row){.id = row->id, .node = row->node};
         }
     }

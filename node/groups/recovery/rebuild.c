@@ -24,7 +24,7 @@ bool rebuild_is_last_copy(const struct replica *r) {
     }
     for (uint32_t i = 0; i < status.progress_count; i++) {
         const struct raft_replica *row = raft_config_find(raft_config(r->raft), status.progress[i].id);
-        if (roles_is_lasting_learner(r->groups, row) || groups_is_absent(r->groups, row->node)) {
+        if (roles_is_lasting_learner(r->groups, row)) {
             continue; /* It cannot take over. */
         }
         if (status.progress[i].missing == RAFT_INTACT && !groups_is_gone(r->groups, row->node)) {

@@ -104,8 +104,8 @@ static uint64_t position_of(const struct replica *r, const struct raft_progress 
     return known;
 }
 
-/* A follower that is behind even the backlog needs a snapshot, and counts only once that has begun. Above the budget,
- * the entries before all running transfers are given up. */
+/* A follower that is behind even the backlog needs a snapshot, and counts only once that has begun. So does one whose
+ * member is out, and may never return. Above the budget, the entries before all running transfers are given up. */
 uint64_t backlog_update_floor(struct replica *r) {
     const uint64_t base = backlog_base(r);
     uint64_t kept = 0;
@@ -117,7 +117,11 @@ uint64_t backlog_update_floor(struct replica *r) {
     raft_status(r->raft, &status);
     r->floor = status.last;
     for (uint32_t i = 0; i < status.progress_count; i++) {
-        const uint64_t position = position_of(r, &status.progress[i], base);
+        const struct raft_progress *progress = &status.progress[i];
+        if (!progress->active && groups_member_state(r->groups, progress->node) == MEMBER_OUT) {
+            continue;
+        }
+        const uint64_t position = position_of(r, progress, base);
         if (position >= base && position >= kept && position < r->floor) {
             r->floor = position;
         }
