@@ -20,6 +20,8 @@
 #define CAPACITY ((uint64_t)4 << 30)
 #define LEADER_MS 30000
 #define CALL_MS 90000
+#define OUT_MS 300000
+#define REPLACED_MS 15000
 #define FAR_US (200 * SIM_MS)
 #define STOP_MS (NODE_STOP_MS + 1000)
 
@@ -89,6 +91,10 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
     swarm_init(&d->stage.swarm, &so);
     for (uint32_t node = 1; node <= o->small_disks; node++) {
         sim_disk_resize(fixture_host(d, node), (uint64_t)32 << 20);
+    }
+    for (uint32_t node = 1; o->layout && node <= o->nodes; node++) {
+        static const char *const machines[] = {"a", "b", "c", "d", "e", "f", "g"};
+        swarm_node(&d->stage.swarm, node)->machine = machines[o->layout[node - 1] - 'a'];
     }
     for (uint32_t node = 1; node <= o->nodes && node < 64; node++) {
         if (o->part_time >> node & 1) {
@@ -557,6 +563,18 @@ struct sim_copy *fixture_copy(struct sim_fixture *d, uint32_t node) {
     }
     script_log(d->script, "the disks of node %" PRIu32 " are copied", node);
     return sim_disk_copy(fixture_host(d, node));
+}
+
+static bool is_out(const void *ctx) {
+    const struct swarm_node *n = ctx;
+    return members_find(node_members(swarm_node(n->swarm, 1)->node), n->number)->state == MEMBER_OUT;
+}
+
+void fixture_go_out(struct sim_fixture *d, uint32_t node) {
+    fixture_crash(d, node, SIM_CRASH_POWER);
+    const bool went_out = fixture_run_until(d, OUT_MS, is_out, swarm_node(&d->stage.swarm, node));
+    script_require(d->script, went_out, "node %" PRIu32 " goes out", node);
+    fixture_run_for(d, REPLACED_MS);
 }
 
 void fixture_move(struct sim_fixture *d, uint32_t node) {

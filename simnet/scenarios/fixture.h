@@ -18,6 +18,7 @@ struct fixture_options {
     uint64_t settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms; /* 0 for the default. */
     uint64_t part_time, witnesses; /* Bit n: host n joins with that role. Host 1 is steady. */
     uint32_t machines;             /* See struct swarm_options. */
+    const char *layout;            /* Instead: the machine of each host, as a letter from 'a' to 'g'. */
     uint32_t hidden;               /* This node accepts no inbound connections. */
     uint64_t behind_nat;           /* Bit n: node n is behind its own NAT router. */
     uint32_t small_disks;          /* This many nodes, from node 1 on, have a disk of 32 MiB. */
@@ -138,6 +139,8 @@ void fixture_hang_one(struct sim_fixture *d, uint32_t node, enum disk_env env, u
 void fixture_slow(struct sim_fixture *d, enum disk_env env, uint32_t factor); /* On all hosts. */
 /* Copies the host's stores. Free the copy with sim_copy_free. */
 struct sim_copy *fixture_copy(struct sim_fixture *d, uint32_t node);
+/* Cuts the node's power, and waits until node 1 sees it out and the groups have had the time to replace it. */
+void fixture_go_out(struct sim_fixture *d, uint32_t node);
 /* Changes a stopped node's directory fingerprint, as a move to another disk does. */
 void fixture_move(struct sim_fixture *d, uint32_t node);
 /* Starts a host that has not joined from the copy, as a clone of node `of`. */

@@ -457,6 +457,56 @@ void scenario_drop_state(struct script *s) {
     end_with_space(d);
 }
 
+/* Returns a swarm in which node 2 is out, and has stayed a learner. */
+static struct sim_fixture *with_kept_learner(struct script *s, uint32_t files) {
+    const struct fixture_options options = {
+        .nodes = 4, .layout = "abca", .bits = 1, .small_disks = 2, .small_logs = true, .out_after_ms = SOON_MS};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    d->stage.swarm.low_on_disk = true;
+    change_files(d, USER_PUT, ARC, 0, files);
+    fixture_run_for(d, 5000);
+    sim_disk_fill(fixture_host(d, 2), 3 * MIB);
+    fixture_run_for(d, 2000); /* The stores return their spare pages. */
+    sim_disk_fill(fixture_host(d, 2), 3 * MIB);
+    fixture_go_out(d, 2);
+    return d;
+}
+
+static bool has_no_state(const void *node) {
+    const struct swarm_node *n = node;
+    struct groups_info info = {0};
+    if (n->ready) {
+        groups_info(node_groups(n->node), ARC, &info);
+    }
+    return info.here && info.missing == RAFT_EMPTY;
+}
+
+/* It keeps its replica while its state is dropped, and with that its claim to the chunks. */
+void scenario_drop_kept(struct script *s) {
+    struct sim_fixture *d = with_kept_learner(s, OUTDATED_FILES);
+    change_files(d, USER_PUT, ARC, OUTDATED_FILES, MANY_FILES);
+    change_files(d, USER_REMOVE, ARC, 0, OUTDATED_FILES);
+    fixture_run_for(d, SOON_MS);
+    fixture_start(d, 2);
+    script_require(s, fixture_run_until(d, 5 * SOON_MS, has_no_state, swarm_node(&d->stage.swarm, 2)),
+                   "the learner drops its state");
+    const uint64_t id = fixture_info(d, 2, ARC).replica;
+    expect_catch_up(d, 2);
+    script_expect(s, fixture_info(d, 2, ARC).replica == id, "a learner that has dropped its state is replaced");
+    end_with_space(d);
+}
+
+/* A follower keeps a few entries in any case, because it learns the floor late. */
+void scenario_backlog_out(struct script *s) {
+    struct sim_fixture *d = with_kept_learner(s, FILES);
+    change_files(d, USER_PUT, ARC, 0, FILES);
+    change_files(d, USER_PUT, ARC, 0, FILES);
+    for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
+        script_expect(s, metrics_of(d, node).backlog_bytes < FILES / 2 * FILE_SIZE, "a backlog waits for it");
+    }
+    end_with_space(d);
+}
+
 void scenario_drop_crash(struct script *s) {
     struct sim_fixture *d = with_outdated_minority(s, 3, MANY_FILES);
     sim_disk_limit_txns(fixture_host(d, 3), 2 * FILE_SIZE);

@@ -415,6 +415,27 @@ void scenario_full_upgrading(struct script *s) {
     fixture_end(d);
 }
 
+/* Likewise for a node that was out, and is too full to get its vote back. */
+void scenario_kept_learner_full(struct script *s) {
+    const struct fixture_options options = {.nodes = 4, .layout = "abca", .out_after_ms = SOON_MS};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    const uint32_t group = fixture_group(d, "a"), full = 2;
+    script_expect(s, fixture_put(d, 1, "a", SMALL) == 0, "a put fails while there is free space");
+    fixture_run_for(d, SOON_MS);
+    fixture_go_out(d, full);
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), 40 * MIB);
+    fixture_start(d, full);
+    fixture_run_for(d, 6 * SOON_MS);
+    script_expect(s, fixture_put(d, 1, "a", SMALL) == 0, "a put fails although the voters have space");
+    script_expect(s, remove_one(d, 1, "a") == 0, "a removal fails although the voters have space");
+    const uint64_t removal = fixture_info(d, 1, group).commit;
+    fixture_run_for(d, 6 * SOON_MS);
+    script_expect(s, fixture_info(d, full, group).applied >= removal, "the removal does not reach the full learner");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
 /* The leader accepts a put before the followers' pings report their full disks. */
 void scenario_full_unnoticed(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);

@@ -275,6 +275,33 @@ void scenario_lost_then_out(struct script *s) {
     fixture_end(d);
 }
 
+/* The chunk is lost after node 3 has become a learner. A new disk must still get its vote. */
+void scenario_lost_beside_out(struct script *s) {
+    const struct lost_case l = loss_begin(s, 5, 3);
+    struct sim_fixture *d = l.sim_fixture;
+    static const char *const machines[] = {"a", "b", "c", "a", "a"};
+    for (uint32_t node = 1; node <= 5; node++) {
+        swarm_node(&d->stage.swarm, node)->machine = machines[node - 1];
+    }
+    fixture_stop(d, 1);
+    fixture_start(d, 1);
+    fixture_wait_healthy(d);
+    fixture_go_out(d, 3);
+    fixture_join(d, 4, 1);
+    fixture_run_for(d, DECLARED_MS);
+    const struct groups_info info = fixture_info(d, 1, CODED_GROUP);
+    const struct raft_replica *row = raft_config_find_node(&info.config, 3);
+    script_require(s, row && row->is_kept, "the node that is out stays a learner");
+
+    destroy(&l, 4);
+    script_require(s, request(&l, USER_GET) != 0, "the file is unreadable");
+    begin_drain(&l, 4);
+    fixture_join(d, 5, 1);
+    fixture_run_for(d, DECLARED_MS);
+    await_drain(&l, 4);
+    fixture_end(d);
+}
+
 /* Node 3 answers pings, so node 4 requests the lost chunk from it, and gets no response. */
 void scenario_lost_then_hung(struct script *s) {
     const struct lost_case l = loss_begin(s, 4, 3);

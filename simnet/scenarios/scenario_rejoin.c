@@ -133,16 +133,6 @@ void scenario_rejoin_behind_nat(struct script *s) {
 
 /* ---- two members return to a sole voter -------------------------------------------------------------------------- */
 
-static bool is_out(const void *ctx) {
-    const struct swarm_node *n = ctx;
-    return members_find(node_members(swarm_node(n->swarm, 1)->node), n->number)->state == MEMBER_OUT;
-}
-
-static void await_out(struct sim_fixture *d, uint32_t host) {
-    script_require(d->script, fixture_run_until(d, DRAIN_MS, is_out, node_of(d, host)), "a stopped node goes out");
-    fixture_run_for(d, 10000);
-}
-
 /* Hosts 4 and 5 are out while 2 and 3 drain. They return with replicas whose removal only host 1 can report. */
 static void return_to_sole_voter(struct sim_fixture *d) {
     for (uint32_t host = 2; host <= 3; host++) {
@@ -162,23 +152,27 @@ static void stop_in_turn(struct script *s) {
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 3, .out_after_ms = OUT_MS});
     script_require(s, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
     for (uint32_t host = 4; host <= 5; host++) {
-        fixture_crash(d, host, SIM_CRASH_POWER);
-        await_out(d, host);
+        fixture_go_out(d, host);
     }
     return_to_sole_voter(d);
     fixture_end(d);
 }
 
-/* Each of the two still lists the other's replica, so one of them must be removed. */
-static void stop_together(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 5, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS});
+static struct sim_fixture *stop_together(struct script *s, uint32_t protocol_cap) {
+    const struct fixture_options options = {
+        .nodes = 5, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS, .protocol_cap = protocol_cap};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
     script_require(s, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
-    fixture_crash(d, 4, SIM_CRASH_POWER);
     fixture_crash(d, 5, SIM_CRASH_POWER);
-    await_out(d, 4);
-    await_out(d, 5);
+    fixture_go_out(d, 4);
+    fixture_go_out(d, 5);
     return_to_sole_voter(d);
+    return d;
+}
+
+/* If the groups have dropped both replicas, each still lists the other, so one of the two must be removed. */
+static void remove_one_of_two(struct script *s) {
+    struct sim_fixture *d = stop_together(s, feature_version(FEATURE_ABSENCES) - 1);
     fixture_run_for(d, REJOIN_MS);
 
     fixture_crash(d, 5, SIM_CRASH_PROCESS);
@@ -193,7 +187,8 @@ static void stop_together(struct script *s) {
 
 void scenario_rejoin_sole_voter(struct script *s) {
     stop_in_turn(s);
-    stop_together(s);
+    fixture_end(stop_together(s, 0));
+    remove_one_of_two(s);
 }
 
 /* ---- a drained member forges a table ----------------------------------------------------------------------------- */

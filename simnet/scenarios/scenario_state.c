@@ -337,6 +337,18 @@ void scenario_state_differs(struct script *s) {
     fixture_end(d);
 }
 
+/* Two of three voters are no majority if the learner of a node that is out counts too. */
+void scenario_state_differs_out(struct script *s) {
+    struct sim_fixture *d =
+        with_names(s, &(const struct fixture_options){.nodes = 4, .layout = "abca", .out_after_ms = SOON_MS});
+    fixture_go_out(d, 2);
+    const uint32_t group = fixture_group(d, "a"), victim = fixture_other(d, fixture_leader(d, group), 2);
+    const struct state_wait w = {d, victim, group};
+    forge(s, d, victim, "a");
+    script_expect(s, fixture_run_until(d, COMPARED_MS, repaired, &w), "a state that differs is not rebuilt");
+    fixture_end(d);
+}
+
 /* The leader's state is the one that differs. It must hand over, instead of overwriting the followers. */
 void scenario_state_leader_differs(struct script *s) {
     struct sim_fixture *d = with_names(s, &three);

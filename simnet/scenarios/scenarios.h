@@ -442,9 +442,11 @@
     X(sole_journal, "sole-journal", "I23, lost records of the only journal count until a repair accepts them")         \
     X(sole_cut, "sole-cut", "I23, power cuts during the repair of lost references")                                    \
     X(state_left, "state-left", "I8, rows that rot on two nodes, and the third is lost")                               \
+    X(state_differs_out, "state-differs-out", "I8, a row that was written wrong, beside a kept learner")               \
     X(state_differs, "state-differs", "I8, a row of a follower's state that was written wrong")                        \
     X(state_leader_differs, "state-leader-differs", "I8, a row of a leader's state that was written wrong")            \
     X(backlog_return, "backlog-return", "I19, a returning node gets only what it missed, also from a new leader")      \
+    X(backlog_out, "backlog-out", "I27, no backlog grows for a node that is out          ")                            \
     X(backlog_snapshot, "backlog-snapshot", "I19, writes outrun the retained log while a snapshot is sent")            \
     X(backlog_no_state, "backlog-no-state", "a follower that loses its state gets a snapshot despite a backlog")       \
     X(backlog_full_disk, "backlog-full-disk", "a backlog gives way when the disk fills")                               \
@@ -459,6 +461,8 @@
     X(drop_crash, "drop-crash", "I1: a state that is half dropped is never used")                                      \
     X(drop_futile, "drop-futile", "a full follower keeps its state if the snapshot would not fit in its place")        \
     X(drop_minority, "drop-minority", "I23: full followers keep their states until a quorum has a newer one")          \
+    X(drop_kept, "drop-kept", "I27: a kept learner drops its state, and keeps its replica")                            \
+    X(kept_learner_full, "kept-learner-full", "I21: removals reach a kept learner that is full")                       \
     X(snapshot_changes, "snapshot-changes", "a snapshot needs space only for the rows that have changed")              \
     X(snapshot_broken, "snapshot-broken", "no row of a broken transfer gets into the next snapshot")                   \
     X(backlog_replaced, "backlog-replaced", "a dead node's backlog must not stop writes during its replacement")       \
@@ -503,6 +507,15 @@
     X(join_shared_host, "join-shared-host", "I22, a part-time node joins on the machine of a steady one")              \
     X(host_out, "host-out", "a machine with two nodes that stays away")                                                \
     X(host_out_wide, "host-out-wide", "the same if it holds two of an arc's six replicas")                             \
+    X(absent_vote, "absent-vote", "I27, a node that nobody has replaced returns after another has died")               \
+    X(absent_replica, "absent-replica", "I27, the second server returns full, and keeps its replica and its copies")   \
+    X(absent_rebuild, "absent-rebuild", "I26, a returned node that is full holds up no rebuild")                       \
+    X(absent_yields, "absent-yields", "I27 yields to a lower replica count, a removal and a drain")                    \
+    X(absent_replaced, "absent-replaced", "I27, nothing stays for a node that another host has replaced")              \
+    X(absent_old_copy, "absent-old-copy", "I9, a kept learner returns from an old copy")                               \
+    X(absent_witness, "absent-witness", "I27, a witness keeps its chunks while the second server is out")              \
+    X(absent_full_copy, "absent-full-copy", "I27, a returned node keeps a copy that one host has coded")               \
+    X(absent_code, "absent-code", "I27, a narrower code must not make the shards of an absent host useless")           \
     X(host_upgrade, "host-upgrade", "I16, nodes that share a machine, before and after an upgrade")                    \
     X(replica_count, "replica-count", "3, 5, 3, 1 and 3 replicas under load")                                          \
     X(replica_count_kept, "replica-count-kept", "a changed count, a drain, a join and a power cut")                    \
@@ -684,6 +697,7 @@
     X(lost_only_copy, "lost-only-copy", "I18, the only copy is corrupt when the replica count rises")                  \
     X(lost_unreachable, "lost-unreachable", "I18, a chunk is not lost while a holder of a shard is down or out")       \
     X(lost_then_out, "lost-then-out", "I18, a group with a lost chunk replaces a node that is out")                    \
+    X(lost_beside_out, "lost-beside-out", "I18, a chunk is declared lost beside a kept learner")                       \
     X(lost_then_hung, "lost-then-hung", "I26, a group with a lost chunk replaces a node whose disk hangs")             \
     X(lost_last_shard, "lost-last-shard", "I26, replicas that hold the last shard of a lost chunk report its loss")    \
     X(lost_stranded, "lost-stranded", "I18, chunks that only a node that is out has hold up no other repair")          \

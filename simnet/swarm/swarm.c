@@ -158,6 +158,9 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
         t->files.due_keys_bytes = t->chunks.sweep_keys_bytes = w->keys_bytes;
     }
     t->members.out_after_ms = w->out_after_ms != 0 ? w->out_after_ms : t->members.out_after_ms;
+    if (w->is_never_out) {
+        t->members.out_after_ms = 0;
+    }
     t->members.part_time_out_ms = PART_TIME_OUT_FACTOR * t->members.out_after_ms;
 }
 
@@ -196,9 +199,9 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .seeds = seeds,
         .seed_count = COUNT_OF(seeds),
         .local = "socket",
-        .zone = zone,
+        .zone = n->zone ? n->zone : zone,
         .role = n->role,
-        .host = machine,
+        .host = n->machine ? n->machine : machine,
         .capacity = sim_disk_size_bytes(n->host),
         .begin = begin,
         .join = n->ticket.host_count > 0 ? &n->ticket : NULL,

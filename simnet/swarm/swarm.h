@@ -71,6 +71,7 @@ struct swarm_node {
     uint32_t router;                     /* The host's NAT router when no fault applies, or 0. */
     bool newcomer;                       /* It joins under faults, so it may exit if the join fails. */
     enum member_role role;               /* Its --role option. */
+    const char *machine, *zone;          /* Its --host and --zone options; NULL to assign them in turn. */
     struct repair_watch *repair_watches; /* By group, while its space is scarce (repair_space.c). */
     uint64_t witness_us;                 /* When it last was a witness, or 0. */
 };
@@ -105,6 +106,7 @@ struct swarm {
     uint32_t policy_count;
     bool seeded_tuning, read_lease, no_detours, small_logs;
     bool founded;
+    bool is_never_out;       /* The nodes run with --out-after 0. */
     bool roles;              /* The operator may change the roles of members. */
     bool coded;              /* Clients may set buckets to be coded or compressed. */
     bool mixed;              /* Restarts randomly upgrade and roll back nodes. */

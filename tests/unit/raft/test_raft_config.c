@@ -40,6 +40,25 @@ TEST(joint_quorum_is_a_majority_of_each_half) { /* §6 */
     assert_true(quorum(&config, "124"));
 }
 
+TEST(a_kept_learner_has_a_further_bit_that_only_a_learner_may_carry) {
+    static const uint8_t encoded[] = {0x82, 3, 0x82, 0x83, 1, 1, 0x01, 0x83, 2, 2, 0x0c};
+    struct raft_config config;
+    struct buf out;
+    assert_int_equal(raft_config_decode(encoded, sizeof(encoded), 1, &config), 0);
+    assert_false(config.replicas[0].is_kept);
+    assert_true(config.replicas[1].is_kept);
+    assert_int_equal(config.replicas[1].flags, RAFT_LEARNER);
+
+    buf_init(&out, sizeof(encoded));
+    raft_config_encode(&config, &out);
+    assert_int_equal(out.size, sizeof(encoded));
+    assert_memory_equal(out.bytes, encoded, sizeof(encoded));
+    buf_release(&out);
+
+    config.replicas[1].flags = RAFT_VOTER;
+    assert_int_equal(raft_config_check(&config), ERR_INVALID);
+}
+
 TEST(structural_rules_are_checked) {
     struct raft_config good = cluster_voters(3);
     assert_int_equal(raft_config_check(&good), 0);

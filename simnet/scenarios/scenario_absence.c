@@ -1,0 +1,269 @@
+/* Scenarios about the replicas and votes that a group keeps for a member that is out (I27). Unless they set `bits`,
+ * their swarms have one arc. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "simnet/scenarios/coded_fixture.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/checker.h"
+#include "simnet/swarm/holdings.h"
+#include "simnet/world/stores.h"
+
+#define NODE(n) (1u << (n))
+#define OUT_AFTER_MS 20000
+#define SETTLE_MS 40000
+#define SWEPT_MS 120000
+#define AWAY 2 /* the host that is switched off, in most scenarios */
+#define BITS 3
+#define FILES 12
+
+static struct sim_fixture *found(struct script *s, struct fixture_options options) {
+    options.out_after_ms = OUT_AFTER_MS;
+    options.unique = true;
+    return sim_fixture_new(s, &options);
+}
+
+/* Two servers and a witness. The first server has two disks. */
+static struct sim_fixture *with_two_servers(struct script *s, unsigned bits) {
+    return found(s, (struct fixture_options){.nodes = 4, .layout = "abca", .witnesses = NODE(3), .bits = bits});
+}
+
+static struct swarm_node *node_of(struct sim_fixture *d, uint32_t host) {
+    return swarm_node(&d->stage.swarm, host);
+}
+
+/* Returns the host's row in the committed configuration, or zeros. */
+static struct raft_replica row_in(struct sim_fixture *d, uint32_t group, uint32_t host) {
+    const struct raft_config *config = checker_config(d->stage.swarm.raft_checker, group);
+    const struct raft_replica *row = raft_config_find_node(config, node_of(d, host)->number);
+    return row ? *row : (struct raft_replica){0};
+}
+
+static struct raft_replica row_of(struct sim_fixture *d, uint32_t host) {
+    return row_in(d, CODED_GROUP, host);
+}
+
+static void expect_row(struct sim_fixture *d, uint32_t host, uint64_t id, uint8_t flags, const char *when) {
+    const struct raft_replica row = row_of(d, host);
+    script_expect(d->script, row.id == id && row.flags == flags,
+                  "%s: node %" PRIu32 " has replica %" PRIu64 " with flags %u, not %" PRIu64 " with %u", when, host,
+                  row.id, row.flags, id, flags);
+}
+
+static void expect_form(const struct coded_file *f, uint32_t host, enum holding_form form, const char *violation) {
+    struct sim_fixture *d = f->sim_fixture;
+    script_expect(d->script, holdings_form(&d->stage.swarm, host, &f->digest) == form, "%s", violation);
+}
+
+static void expect_healthy_arcs(struct sim_fixture *d) {
+    for (uint32_t host = 1; host <= d->stage.swarm.count && !d->script->failed; host++) {
+        uint32_t led = 0, healthy = 0, under = 0;
+        if (node_of(d, host)->ready) {
+            groups_health(node_groups(node_of(d, host)->node), &led, &healthy, &under);
+        }
+        script_expect(d->script, under == 0, "an arc counts as moving, although nothing can move");
+    }
+}
+
+static void return_full(struct sim_fixture *d, uint32_t host) {
+    coded_fill_disk(d, host, true);
+    fixture_start(d, host);
+    fixture_run_for(d, SWEPT_MS);
+}
+
+static void remove_member(struct sim_fixture *d, uint32_t host) {
+    node_of(d, host)->left = true;
+    const int rc = fixture_member(d, 1, CLIENT_DISMISS, node_of(d, host)->number, false);
+    script_expect(d->script, rc == 0, "the removal returns %s", err_name(rc));
+    fixture_run_for(d, SETTLE_MS);
+}
+
+/* ---- votes ------------------------------------------------------------------------------------------------------- */
+
+/* The last node goes out. It returns after the first `dying` nodes have died. */
+static void return_to_minority(struct script *s, struct fixture_options options, uint32_t dying) {
+    struct sim_fixture *d = found(s, options);
+    const struct coded_file f = coded_put(d);
+    fixture_go_out(d, options.nodes);
+    expect_healthy_arcs(d);
+    (void)coded_put(d);
+    for (uint32_t host = 1; host <= dying; host++) {
+        fixture_crash(d, host, SIM_CRASH_POWER);
+    }
+    fixture_start(d, options.nodes);
+    fixture_run_for(d, SETTLE_MS / 4);
+    const int rc = s->failed ? 0 : fixture_get(d, dying + 1, f.put->request.name);
+    script_expect(s, rc == 0, "a majority of the nodes runs, but a get returns %s", err_name(rc));
+    fixture_end(d);
+}
+
+void scenario_absent_vote(struct script *s) {
+    return_to_minority(s, (struct fixture_options){.nodes = 3}, 1);
+    return_to_minority(s, (struct fixture_options){.nodes = 3, .witnesses = NODE(3)}, 1);
+    return_to_minority(s, (struct fixture_options){.nodes = 5, .replicas = 5}, 2);
+}
+
+/* ---- replicas ---------------------------------------------------------------------------------------------------- */
+
+void scenario_absent_replica(struct script *s) {
+    struct sim_fixture *d = with_two_servers(s, 0);
+    const struct coded_file old = coded_put(d), removed = coded_put(d);
+    const uint64_t id = row_of(d, AWAY).id;
+    fixture_go_out(d, AWAY);
+    expect_row(d, AWAY, id, RAFT_LEARNER, "while it is out");
+    expect_form(&old, 4, HOLDING_FULL, "the other disk has not taken over");
+    expect_healthy_arcs(d);
+    const struct coded_file new = coded_put(d);
+
+    return_full(d, AWAY);
+    expect_row(d, AWAY, id, RAFT_LEARNER, "while it is full");
+    expect_form(&old, AWAY, HOLDING_FULL, "a returned node has deleted its copy");
+    const struct member *row = members_find(node_members(node_of(d, 1)->node), node_of(d, AWAY)->number);
+    script_expect(s, !row->fit.is_limited, "a returned node declines its arc");
+    if (!s->failed) {
+        (void)fixture_send(d, 1, USER_REMOVE, removed.put->request.name, 0, CLIENT_ANY);
+    }
+    fixture_run_for(d, SETTLE_MS);
+    expect_form(&removed, AWAY, HOLDING_NONE, "a removal frees no space on a returned node");
+
+    coded_fill_disk(d, AWAY, false);
+    fixture_run_for(d, SETTLE_MS);
+    expect_row(d, AWAY, id, RAFT_VOTER, "when it has space");
+    expect_form(&new, AWAY, HOLDING_FULL, "a returned node lacks a newer file");
+    fixture_end(d);
+}
+
+/* The returned node is full, and the first server then loses a disk. Its third disk must get that seat. */
+void scenario_absent_rebuild(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 5, .layout = "abcaa", .bits = BITS});
+    const struct coded_file old = coded_put(d);
+    fixture_go_out(d, AWAY);
+    for (int i = 0; i < FILES; i++) {
+        (void)coded_put(d);
+    }
+    return_full(d, AWAY);
+    fixture_go_out(d, 4);
+    fixture_run_for(d, SWEPT_MS);
+    for (uint32_t group = 0; group <= 1u << BITS; group++) {
+        script_expect(s, !(row_in(d, group, 4).flags & RAFT_VOTER), "a full node holds up the rebuild of a lost disk");
+        script_expect(s, row_in(d, group, AWAY).id != 0, "the only replica on a host is dropped");
+    }
+    expect_form(&old, AWAY, HOLDING_FULL, "a returned node has deleted its copy");
+    coded_fill_disk(d, AWAY, false);
+    fixture_start(d, 4);
+    fixture_run_for(d, SWEPT_MS);
+    fixture_end(d);
+}
+
+void scenario_absent_yields(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 3});
+    fixture_go_out(d, 3);
+    script_require(s, row_of(d, 3).flags == RAFT_VOTER, "a node that is out keeps its vote");
+    script_expect(s, fixture_replicas(d, 1, 2) == 0, "the replica count cannot be lowered");
+    fixture_run_for(d, SETTLE_MS);
+    expect_row(d, 3, 0, 0, "with two replicas");
+    fixture_end(d);
+
+    d = with_two_servers(s, 0);
+    fixture_go_out(d, AWAY);
+    script_require(s, row_of(d, AWAY).is_kept, "a node that is out keeps its replica");
+    remove_member(d, AWAY);
+    expect_row(d, AWAY, 0, 0, "after its removal");
+    fixture_end(d);
+
+    d = found(s, (struct fixture_options){.nodes = 4, .layout = "abca"});
+    fixture_go_out(d, AWAY);
+    (void)coded_put(d);
+    return_full(d, AWAY);
+    script_require(s, row_of(d, AWAY).is_kept, "a full node stays a learner");
+    node_of(d, AWAY)->leaving = true;
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, node_of(d, AWAY)->number, false) == 0, "the drain is refused");
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, node_of(d, AWAY)->left, "the drain of a returned node does not end");
+    fixture_end(d);
+}
+
+/* A third host has taken over, so nothing stays. */
+void scenario_absent_replaced(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 4, .founders = 3});
+    fixture_go_out(d, 3);
+    fixture_join(d, 4, 1);
+    fixture_run_for(d, SETTLE_MS);
+    expect_row(d, 3, 0, 0, "beside three other hosts");
+    fixture_end(d);
+}
+
+/* The node has voted with a replica that its old copy lacks, or that it must retire. No other may get that id (I4). */
+void scenario_absent_old_copy(struct script *s) {
+    struct sim_fixture *d = with_two_servers(s, 0);
+    const struct coded_file f = coded_put(d);
+    fixture_run_for(d, SETTLE_MS / 4);
+    struct sim_copy *copy = fixture_copy(d, AWAY);
+    for (int i = 0; i < FILES; i++) {
+        (void)coded_put(d);
+        fixture_run_for(d, 1000);
+    }
+    fixture_go_out(d, AWAY);
+    const uint64_t id = row_of(d, AWAY).id;
+    fixture_roll_back(d, AWAY, copy, SIM_ENVS_ALL);
+    sim_copy_free(copy);
+    fixture_start(d, AWAY);
+    fixture_run_for(d, SWEPT_MS);
+    script_expect(s, row_of(d, AWAY).id > id && row_of(d, AWAY).flags == RAFT_VOTER, "its replica is not replaced");
+    expect_form(&f, AWAY, HOLDING_FULL, "a node that retires its replicas has deleted its copy");
+    fixture_end(d);
+}
+
+/* ---- chunks ------------------------------------------------------------------------------------------------------ */
+
+/* The witness takes a chunk before the second server goes out. With three disks in the first, it loses its seat. */
+static void hold_on_witness(struct script *s, uint32_t nodes) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = nodes, .layout = "abcaa", .witnesses = NODE(3)});
+    fixture_crash(d, AWAY, SIM_CRASH_POWER);
+    const struct coded_file f = coded_put(d);
+    script_require(s, holdings_form(&d->stage.swarm, 3, &f.digest) == HOLDING_FULL, "the witness stands in");
+    fixture_go_out(d, AWAY);
+    fixture_run_for(d, SWEPT_MS);
+    expect_form(&f, 3, HOLDING_FULL, "the witness has deleted the only copy on another host");
+    expect_healthy_arcs(d);
+
+    remove_member(d, AWAY);
+    fixture_run_for(d, SWEPT_MS);
+    expect_form(&f, 3, HOLDING_NONE, "the witness keeps a copy for a removed node");
+    fixture_end(d);
+}
+
+void scenario_absent_witness(struct script *s) {
+    hold_on_witness(s, 4);
+    hold_on_witness(s, 5);
+}
+
+/* The three disks of one server code a chunk of which the absent server has a full copy. */
+void scenario_absent_full_copy(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 4, .layout = "abaa"});
+    const struct coded_file f = coded_put(d);
+    fixture_run_for(d, SETTLE_MS / 4);
+    fixture_go_out(d, AWAY);
+    coded_set_class(d, STORAGE_CODED, 0);
+    coded_await(&f, (struct coded_count){.copies = 1, .shards = 3}, "while it is out");
+    (void)coded_put(d);
+    return_full(d, AWAY);
+    script_require(s, row_of(d, AWAY).is_kept, "a full node stays a learner");
+    expect_form(&f, AWAY, HOLDING_FULL, "the only full copy on another host has become a shard");
+    fixture_end(d);
+}
+
+/* The shards of 3+2 on the absent host need the third one. As 2+1, that would be of no use to them. */
+void scenario_absent_code(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 5, .replicas = 5, .layout = "abcab"});
+    const struct coded_file f = coded_put_shards(d, 5);
+    fixture_crash(d, 5, SIM_CRASH_POWER);
+    fixture_go_out(d, AWAY);
+    coded_await(&f, (struct coded_count){.copies = 3, .shards = 2}, "while a host is out");
+    coded_expect_kept(&f, (struct coded_count){.copies = 3, .shards = 2}, "while a host is out");
+    fixture_start(d, AWAY);
+    fixture_start(d, 5);
+    coded_await(&f, (struct coded_count){.shards = 5}, "after its return");
+    fixture_end(d);
+}
