@@ -36,10 +36,7 @@ static uint32_t placed_arc(uint32_t group) {
 }
 
 /* A route can lag behind the local replica, and merges the halves of a joint configuration. */
-struct arc_nodes groups_goal(const struct groups *g, uint32_t group) {
-    if (!g->placement) {
-        return (struct arc_nodes){0};
-    }
+static struct arc_nodes placed_goal(const struct groups *g, uint32_t group) {
     const struct route *route = routes_get(g->routes, group);
     const struct replica *r = g->replicas[group];
     const struct raft_config *config = r ? raft_config(r->raft) : NULL;
@@ -54,6 +51,32 @@ struct arc_nodes groups_goal(const struct groups *g, uint32_t group) {
         }
     }
     return placement_goal(g->placement, g->members, placed_arc(group), voters, count);
+}
+
+/* A route is only a hint, so a leader's goal must not follow one that its own log contradicts (I10). */
+static bool is_plausible(const struct route *route, const struct replica *r) {
+    for (uint8_t i = 0; replica_is_leader(r) && i < route->count; i++) {
+        const struct raft_replica *row = raft_config_find_node(raft_config(r->raft), route->nodes[i]);
+        if (!row || !(row->flags & RAFT_VOTER)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct arc_nodes groups_goal(const struct groups *g, uint32_t group) {
+    if (!g->placement) {
+        return (struct arc_nodes){0};
+    }
+    const struct route *route = routes_get(g->routes, group);
+    const struct arc_nodes goal = placed_goal(g, group);
+    struct arc_nodes present = goal;
+    present.voters = route->nodes;
+    present.voter_count = route->count;
+    if (!groups_has_feature(g, FEATURE_ABSENCES) || !absence_bars_move(g->members, present, goal)) {
+        return goal;
+    }
+    return is_plausible(route, g->replicas[group]) ? present : goal;
 }
 
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes) {

@@ -15,6 +15,7 @@ struct arc_roll {
     struct node_set serving; /* the voters that are up */
     struct node_set holders; /* those of them that are no witness */
     struct node_set absent;  /* the data nodes that are out, or kept as learners since they were */
+    bool has_idle_witness;   /* it is out, or has no vote */
 };
 
 static void add_node(struct node_set *set, uint32_t node) {
@@ -36,6 +37,7 @@ static struct arc_roll roll_of(const struct absence_view *view) {
             add_node(&roll.serving, row->node);
         }
         if (member->role == MEMBER_WITNESS) {
+            roll.has_idle_witness |= !votes || member->state == MEMBER_OUT;
             continue;
         }
         if (votes && member_serves(member)) {
@@ -100,15 +102,16 @@ static bool voters_are_restored(const struct absence_view *view, const struct ar
     return strength_reaches(strength_of(view->members, present), strength_of(view->members, placed));
 }
 
-static bool keeps_data_node(const struct absence_view *view, const struct arc_roll *roll,
-                            const struct raft_replica *row, enum member_state state) {
-    if (state == MEMBER_UP) {
-        return row->is_kept && !voters_are_restored(view, roll);
-    }
-    if (adds_domain(view, &roll->holders, row->node)) {
+/* A witness has a seat only while a host or a node is missing. It keeps the arc from being coded (absence_bars_coding).
+ */
+static bool is_needed(const struct absence_view *view, const struct arc_roll *roll, const struct member *member) {
+    if (adds_domain(view, &roll->holders, member->node)) {
         return true;
     }
-    return view->is_coded && some_loss_leaves(view, roll, row->node, 0, shard_k(roll->voter_count));
+    if (member->role == MEMBER_WITNESS) {
+        return count_domains(view, &roll->holders, DOMAIN_HOST) < view->replicas;
+    }
+    return view->is_coded && some_loss_leaves(view, roll, member->node, 0, shard_k(roll->voter_count));
 }
 
 bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row) {
@@ -122,12 +125,14 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
     }
 
     const struct arc_roll roll = roll_of(view);
-    if (member->role != MEMBER_WITNESS) {
-        return keeps_data_node(view, &roll, row, member->state);
+    if (member->state == MEMBER_OUT) {
+        return is_needed(view, &roll, member);
     }
-    /* A witness also loses its seat when the second host goes out, and then has the only current names elsewhere. */
-    const bool is_absence = member->state == MEMBER_OUT || roll.absent.count > 0;
-    return is_absence && adds_domain(view, &roll.serving, row->node);
+    if (row->is_kept) {
+        return !voters_are_restored(view, &roll);
+    }
+    /* A witness or a part-time node can lose its seat because another node is out. */
+    return member->role != MEMBER_STEADY && roll.absent.count > 0 && is_needed(view, &roll, member);
 }
 
 bool absence_keeps_vote(const struct absence_view *view, const struct raft_replica *row) {
@@ -142,11 +147,56 @@ bool absence_keeps_vote(const struct absence_view *view, const struct raft_repli
     return left == view->placed_voters && left % 2 == 0 && left < view->replicas;
 }
 
+static bool are_steady_and_up(const struct members *members, struct arc_nodes nodes) {
+    for (unsigned i = 0; i < nodes.voter_count; i++) {
+        const struct member *member = members_find(members, nodes.voters[i]);
+        if (!member || !member_serves(member) || member->role != MEMBER_STEADY) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool have_same_voters(struct arc_nodes a, struct arc_nodes b) {
+    CHECK(a.voter_count == b.voter_count);
+    for (unsigned i = 0; i < a.voter_count; i++) {
+        if (!arc_nodes_has_voter(b, a.voters[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool any_is_out(const struct members *members) {
+    for (size_t i = 0; i < members_count(members); i++) {
+        if (members_at(members, i)->state == MEMBER_OUT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Every look at a goal calls this, so the cheap tests come first. */
+bool absence_bars_move(const struct members *members, struct arc_nodes present, struct arc_nodes goal) {
+    present.learner_count = goal.learner_count = 0;
+    if (present.voter_count != goal.voter_count || have_same_voters(present, goal)) {
+        return false;
+    }
+    if (!are_steady_and_up(members, present) || !are_steady_and_up(members, goal)) {
+        return false;
+    }
+    const struct arc_strength now = strength_of(members, present), then = strength_of(members, goal);
+    return strength_reaches(now, then) && !strength_reaches(then, now) && any_is_out(members);
+}
+
 /* ---- chunks ------------------------------------------------------------------------------------------------------ */
 
 bool absence_bars_coding(const struct absence_view *view) {
     const struct arc_roll roll = roll_of(view);
     const unsigned k = shard_k(MIN(view->placed_voters, roll.voter_count));
+    if (roll.has_idle_witness) {
+        return true; /* The arc had whole copies, and needs them again when the witness votes. */
+    }
     if (k >= shard_k(MIN(roll.holders.count + roll.absent.count, view->replicas))) {
         return false;
     }

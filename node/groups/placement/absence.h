@@ -1,6 +1,6 @@
 /*
  * What a group keeps for a member that is or was out (I27). ../ABSENCE.md gives the rules and their reasons. The
- * functions that take a struct absence_view are pure.
+ * functions that begin with absence_ are pure.
  */
 #ifndef SHOAL_GROUPS_ABSENCE_H
 #define SHOAL_GROUPS_ABSENCE_H
@@ -21,7 +21,9 @@ struct absence_view {
 bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row);
 /* Whether a voter outside the goal keeps its vote. */
 bool absence_keeps_vote(const struct absence_view *view, const struct raft_replica *row);
-/* Whether the arc must hold whole copies, because a narrower code would make the shards of absent members useless. */
+/* Whether an arc keeps its present voters, because the placement is weaker while a member is out. */
+bool absence_bars_move(const struct members *members, struct arc_nodes present, struct arc_nodes goal);
+/* Whether the arc must hold whole copies, because a new code would survive less than the arc did before the absence. */
 bool absence_bars_coding(const struct absence_view *view);
 /* Whether the replica on `node` must keep a whole copy that its shard could replace. */
 bool absence_bars_shard(const struct absence_view *view, uint32_t node);

@@ -124,7 +124,9 @@ TEST(a_returned_node_stays_until_the_voters_are_as_strong_as_the_placement) {
 TEST(a_witness_stays_if_it_or_a_data_node_is_out) {
     assert_true(decide(KEEPS_REPLICA, "axuv axuv bxuv cxOl", 3, "123"));
     assert_true(decide(KEEPS_REPLICA, "axuv axuv axuv bxok cxUl", 3, "123"));
+    assert_true(decide(KEEPS_REPLICA, "axuv axuv bxuv bxOl", 3, "123"));
     assert_false(decide(KEEPS_REPLICA, "axuv axuv axuv cxUl", 3, "123"));
+    assert_false(decide(KEEPS_REPLICA, "axuv bxuv dxuv cxOl", 3, "123"));
 }
 
 TEST(a_vote_stays_if_the_quorum_would_be_as_large_without_it) {
@@ -139,6 +141,29 @@ TEST(a_vote_yields_to_an_operator) {
     assert_false(decide(KEEPS_VOTE, "axuv bxuv cxov", 2, "12"));
     assert_false(decide(KEEPS_VOTE, "axuv bxuv cxgv", 3, "12"));
     assert_false(decide(KEEPS_VOTE, "axuv bxdv cxov", 3, "1"));
+}
+
+/* The first three replicas vote. */
+static bool bars_move(const char *words, const char *placed) {
+    struct arc_case c;
+    arc_init(&c, words, 3, placed);
+    const struct arc_nodes present = {.voters = (const uint32_t[]){1, 2, 3}, .voter_count = 3};
+    const bool result = absence_bars_move(c.members, present, c.view.unlimited);
+    members_free(c.members);
+    return result;
+}
+
+TEST(an_arc_does_not_move_to_fewer_zones_while_a_member_is_out) {
+    assert_true(bars_move("axuv byuv czuv dzul exol", "234"));
+    assert_false(bars_move("axuv byuv czuv dzul exgl", "234"));
+    assert_false(bars_move("axuv byuv czuv dzul exol", "124"));
+    assert_false(bars_move("axdv byuv czuv dzul exol", "234"));
+    assert_false(bars_move("axuv byuv czuv dzul exol", "23"));
+}
+
+TEST(an_arc_stays_whole_while_its_witness_has_no_vote) {
+    assert_true(decide(BARS_CODING, "axuv axuv bxuv cxOl", 3, "123"));
+    assert_true(decide(BARS_CODING, "axuv bxuv cxuv dxok exUl", 5, "123"));
 }
 
 TEST(a_narrower_code_is_barred_only_where_a_loss_would_need_the_old_shards) {
