@@ -214,6 +214,8 @@ shoal_library(shoal_swarm simnet/swarm shoal_judges shoal_station)
 shoal_library(shoal_faults simnet/faults shoal_swarm)
 shoal_library(shoal_runner simnet/runner shoal_faults)
 shoal_library(shoal_disasters simnet/disasters shoal_runner shoal_decisions)
+shoal_library(shoal_absences simnet/absences shoal_runner)
+target_compile_definitions(shoal_absences PRIVATE SOURCE_TOP="${CMAKE_CURRENT_SOURCE_DIR}")
 shoal_library(shoal_scenarios simnet/scenarios shoal_disasters)
 foreach(library shoal_disasters shoal_scenarios) # These only direct a run, and take longer to optimize than to run.
   target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-O1>)
@@ -254,7 +256,7 @@ endif()
 
 # The simulator runs whole swarms under faults, from seeds. It is not installed.
 add_executable(shoal-simnet simnet/main.c)
-target_link_libraries(shoal-simnet PRIVATE shoal_scenarios shoal_options)
+target_link_libraries(shoal-simnet PRIVATE shoal_absences shoal_scenarios shoal_options)
 
 if(WIN32)
   include(tests/windows/tests.cmake)

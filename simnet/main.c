@@ -6,9 +6,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "crypto/check.h"
 #include "crypto/identity.h"
+#include "crypto/minmax.h"
 #include "crypto/noise.h"
 #include "node/wire/client.h"
+#include "simnet/absences/absences.h"
 #include "simnet/disasters/disaster.h"
 #include "simnet/runner/minimize.h"
 #include "simnet/runner/options.h"
@@ -25,14 +28,18 @@ struct job_options {
     bool twice, verbose, shrink, list;
     const char **scenarios; /* Their names. */
     size_t scenario_count;  /* 0 for seeded runs. */
-    bool failed;            /* Some run has failed. */
+    const char *pattern;    /* Selects histories of absences; or NULL. */
+    struct absence_names *absences;
+    bool records;
+    bool failed; /* Some run has failed. */
     bool metrics;
     struct metrics sum; /* Over all runs. */
 };
 
 static void usage(FILE *out) {
     fputs("usage: shoal-simnet --seed N | --seeds A..B\n"
-          "       shoal-simnet SCENARIO... | --scenarios | --list\n" OPTIONS_HELP
+          "       shoal-simnet SCENARIO... | --scenarios | --list\n"
+          "       shoal-simnet --absences PATTERN [--record]\n" OPTIONS_HELP
           "  --jobs N        Run N seeds at once, each in its own process (default 1).\n"
           "  --schedule      Print the faults and the clients' requests and responses, one per line.\n"
           "  --history       Print the requests and responses of space clients as JSON lines.\n"
@@ -45,6 +52,9 @@ static void usage(FILE *out) {
           "  --scenarios     Run all scenarios with the given seeds (default 1).\n"
           "  --list          List the scenarios and what each one tests.\n"
           "  --disaster NAME Run only this kind of disaster, in a swarm that the seed chooses.\n"
+          "  --absences PATTERN\n"
+          "                  Run the histories of absent hosts whose names match, such as 'one/*'.\n"
+          "  --record        Print their rows for simnet/absences/baseline.txt instead.\n"
           "  --limit N       Limit --shrink to N seconds of real time (default 600).\n",
           out);
     fputs("disasters:", out);
@@ -100,6 +110,12 @@ static bool report(struct job_options *o, const struct run_options *run, const s
     if (!r->passed) {
         snprintf(verdict, sizeof(verdict), "FAIL(%s)", r->reason);
     }
+    if (o->records && r->passed) {
+        return true;
+    }
+    if (run->absence) {
+        printf("absence=%s ", run->absence);
+    }
     if (run->scenario) {
         printf("scenario=%s ", run->scenario);
     }
@@ -137,6 +153,8 @@ static void add_disaster(const struct run_options *options, struct run_result *r
 static void run_once(const struct run_options *options, struct run_result *result) {
     if (options->scenario) {
         scenario_play(options, result);
+    } else if (options->absence) {
+        absences_play(options, result);
     } else if (options->disaster) {
         disaster_play(options, result);
     } else {
@@ -167,15 +185,21 @@ static bool run_one(struct job_options *o) {
     return report(o, &run, &result, wall_seconds() - began);
 }
 
+/* The scenarios or histories, each of which runs with every seed. */
+static size_t count_subjects(const struct job_options *o) {
+    return o->absences ? o->absences->count : MAX(o->scenario_count, 1);
+}
+
 static bool next_seed(void *ctx, size_t number, struct run_options *out) {
     const struct job_options *o = ctx;
     uint64_t seeds = o->last - o->first + 1;
-    if (number / seeds >= (o->scenario_count > 0 ? o->scenario_count : 1)) {
+    if (number / seeds >= count_subjects(o)) {
         return false;
     }
     options_copy(&o->run, out);
     out->seed = o->first + number % seeds;
     out->scenario = o->scenario_count > 0 ? o->scenarios[number / seeds] : NULL;
+    out->absence = o->absences ? o->absences->names[number / seeds] : NULL;
     return true;
 }
 
@@ -186,9 +210,27 @@ static bool seed_done(void *ctx, const struct pool_run *run) {
 }
 
 static bool run_range(struct job_options *o) {
-    const struct pool pool = {
+    struct pool pool = {
         .jobs = o->jobs, .next = next_seed, .done = seed_done, .play = o->twice ? run_twice : run_once, .ctx = o};
+    if (o->records) {
+        pool.play = absences_record;
+    }
     return pool_play(&pool) && !o->failed;
+}
+
+static bool run_absences(struct job_options *o) {
+    o->absences = calloc(1, sizeof(*o->absences));
+    CHECK(o->absences);
+    if (o->records) {
+        absences_list_possible(o->pattern, o->absences);
+    } else {
+        absences_list_recorded(o->pattern, o->absences);
+    }
+    if (o->absences->count == 0) {
+        fprintf(stderr, "shoal-simnet: no history matches '%s'; see simnet/absences/baseline.txt\n", o->pattern);
+        return false;
+    }
+    return run_range(o);
 }
 
 /* ---- options ----------------------------------------------------------------------------------------------------- */
@@ -226,6 +268,11 @@ static bool take_option(int option, const char *text, struct job_options *o) {
     case 'D':
         o->run.disaster = text;
         return disaster_exists(text);
+    case 'B':
+        o->pattern = text;
+        return true;
+    case 'R':
+        return (o->records = true);
     case 'H':
         o->run.history = stdout;
         return true;
@@ -265,6 +312,8 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
         {"shrink", no_argument, NULL, 'x'},
         {"scenarios", no_argument, NULL, 'S'},
         {"disaster", required_argument, NULL, 'D'},
+        {"absences", required_argument, NULL, 'B'},
+        {"record", no_argument, NULL, 'R'},
         {"list", no_argument, NULL, 'L'},
         {"limit", required_argument, NULL, 'i'},
         {"help", no_argument, NULL, 'h'},
@@ -287,7 +336,10 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
         }
         o->scenarios[o->scenario_count++] = argv[optind];
     }
-    bool one = o->first == o->last && o->scenario_count == 0 && !o->run.disaster;
+    if (o->records && !o->pattern) {
+        return false;
+    }
+    bool one = o->first == o->last && o->scenario_count == 0 && !o->run.disaster && !o->pattern;
     return optind == argc && o->first <= o->last && (one || !o->shrink);
 }
 
@@ -318,6 +370,9 @@ static bool play(struct job_options *o) {
     if (o->shrink) {
         return minimize(&o->run, o->jobs, o->shrink_seconds);
     }
+    if (o->pattern) {
+        return run_absences(o);
+    }
     return o->first == o->last && o->scenario_count <= 1 ? run_one(o) : run_range(o);
 }
 
@@ -340,6 +395,7 @@ int main(int argc, char **argv) {
         usage(stderr);
     }
     options_release(&o.run);
+    free(o.absences);
     free(o.scenarios);
     return rc;
 }

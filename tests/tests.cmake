@@ -176,6 +176,13 @@ if(NOT SHOAL_SANITIZE)
   add_test(NAME sim_disaster_household COMMAND $<TARGET_FILE:shoal-simnet> --disaster household --seeds 1..24)
   set_tests_properties(sim_disaster_household PROPERTIES LABELS "sim;slow" TIMEOUT 600)
 
+  # The histories of simnet/absences, by the number of absences and the replica count.
+  foreach(part one/2 one/3 one/5 two/3 two/5)
+    string(REPLACE / _ name sim_absences_${part})
+    add_test(NAME ${name} COMMAND $<TARGET_FILE:shoal-simnet> --absences "${part}:*")
+    set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 1200 COST 100)
+  endforeach()
+
   foreach(number RANGE 1 4)
     add_test(NAME sim_fresh_seed_${number} COMMAND sh ${tests}/sim/fresh_seed.sh $<TARGET_FILE:shoal-simnet> ${number})
     set_tests_properties(sim_fresh_seed_${number} PROPERTIES LABELS slow TIMEOUT 1200 COST 50)

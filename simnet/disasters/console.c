@@ -58,25 +58,6 @@ static bool has_finished(const void *ctx) {
     return ((const struct client_op *)ctx)->status != CLIENT_PENDING;
 }
 
-bool console_status(struct disaster *d, uint32_t host, struct swarm_verdict *out) {
-    const struct sim_driver_params params = {.hosts = &host, .host_count = 1};
-    struct sim_driver *driver = sim_driver_new(d->stage.swarm.sim, &params);
-    const struct client_op *op = client_status(sim_driver_client(driver), NULL, true);
-    CHECK(op);
-    bool good = stage_run_until(&d->stage, STAGE_CALL_US, has_finished, op);
-    if (op->status != 0) {
-        good = stage_fail(&d->stage, "the status fails: %s", client_op_error(op));
-        goto done;
-    }
-    *out = *client_status_result(op)->verdict;
-    for (uint32_t i = 0; i < out->count; i++) {
-        out->reasons[i].advice.text = NULL;
-    }
-done:
-    sim_driver_free(driver);
-    return good;
-}
-
 static void take_text(struct disaster *d, struct client_text text) {
     for (size_t at = 0; at < text.size;) {
         const char *end = memchr(text.bytes + at, '\n', text.size - at);

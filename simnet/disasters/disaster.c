@@ -146,7 +146,7 @@ static bool check_note(struct disaster *d) {
     struct loss_reading record;
     struct swarm_verdict verdict;
     bool has_note = false;
-    if (!console_read_losses(d, "", &record) || !console_status(d, console_host(d), &verdict)) {
+    if (!console_read_losses(d, "", &record) || !stage_verdict(&d->stage, console_host(d), &verdict)) {
         return stage_fail(&d->stage, "the record of loss is unreadable: %s", d->response.message);
     }
     for (uint32_t i = 0; i < verdict.count; i++) {

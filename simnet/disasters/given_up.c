@@ -102,7 +102,7 @@ static bool check_access(struct disaster *d, const struct fork_side *side, bool 
 static uint32_t read_advice(struct disaster *d, const struct fork_side *side) {
     struct swarm_verdict verdict;
     const uint32_t host = any_host(d, side);
-    if (!console_status(d, host, &verdict)) {
+    if (!stage_verdict(&d->stage, host, &verdict)) {
         return 0;
     }
     for (const struct verdict_reason *reason = verdict.reasons; reason < verdict.reasons + verdict.count; reason++) {

@@ -344,7 +344,7 @@ bool household_follow_advice(struct disaster *d) {
     unsigned layouts = 0;
     d->stage.checking = RUN_HEALTH;
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        if (!console_status(d, console_host(d), &verdict)) {
+        if (!stage_verdict(&d->stage, console_host(d), &verdict)) {
             return false;
         }
         for (uint32_t i = 0; i < verdict.count; i++) {

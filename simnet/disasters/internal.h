@@ -173,8 +173,6 @@ bool console_wait(struct disaster *d, uint64_t seconds);
 /* Sends the request to any node, and leaves the result in d->response. console_require also demands success. */
 bool console_request(struct disaster *d, struct user_request request);
 bool console_require(struct disaster *d, struct user_request request);
-/* `shoal status`. The remedies lose their `text`. */
-bool console_status(struct disaster *d, uint32_t host, struct swarm_verdict *out);
 /* `shoal lost`. It marks the listed files as reported. */
 bool console_list_lost(struct disaster *d);
 /* Sends the request, and leaves its status in d->response. `body` may be NULL. If the response is a text,

@@ -239,7 +239,7 @@ static enum action_outcome repair_unless_chunks_are_lost(struct disaster *d, con
     if (host == 0) {
         return ACTION_NONE;
     }
-    if (!console_wait(d, ROUND_SECONDS) || !console_status(d, host, &later)) {
+    if (!console_wait(d, ROUND_SECONDS) || !stage_verdict(&d->stage, host, &later)) {
         return ACTION_FAILED;
     }
     if (!advises(&later, remedy->kind) || advises(&later, REMEDY_REPLACE_LOST)) {
@@ -390,7 +390,7 @@ bool obedient_recover(struct disaster *d) {
             (void)start_stopped_nodes(d);
             continue;
         }
-        if (!console_status(d, host, &verdict)) {
+        if (!stage_verdict(&d->stage, host, &verdict)) {
             return false;
         }
         if (verdict.state == VERDICT_OK) {

@@ -46,6 +46,7 @@ enum run_checker {
 struct run_options {
     const char *scenario; /* NULL for random faults and clients. */
     const char *disaster; /* Runs only this kind of disaster; or NULL. */
+    const char *absence;  /* Runs only this history of simnet/absences; or NULL. */
     uint64_t seed;
     uint32_t nodes;
     uint64_t faults_us; /* Duration of the phase with faults. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/core/admin.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/losses.h"
@@ -12,6 +13,7 @@
 #include "simnet/swarm/audit.h"
 #include "simnet/swarm/doomed.h"
 #include "simnet/swarm/storage.h"
+#include "simnet/world/driver.h"
 
 _Static_assert(RUN_USERS_MAX == WORKLOAD_USERS_MAX, "each client needs a selection");
 
@@ -116,6 +118,29 @@ bool stage_request(struct stage *t, uint32_t number, struct user_request *reques
     }
     CHECK(w.done);
     return !ret_result->broken || stage_fail(t, "node %" PRIu32 ": %s", number, ret_result->message);
+}
+
+static bool op_has_finished(const void *op) {
+    return ((const struct client_op *)op)->status != CLIENT_PENDING;
+}
+
+bool stage_verdict(struct stage *t, uint32_t number, struct swarm_verdict *out) {
+    const struct sim_driver_params params = {.hosts = &number, .host_count = 1};
+    struct sim_driver *driver = sim_driver_new(t->swarm.sim, &params);
+    const struct client_op *op = client_status(sim_driver_client(driver), NULL, true);
+    CHECK(op);
+    bool good = stage_run_until(t, STAGE_CALL_US, op_has_finished, op);
+    if (op->status != 0) {
+        good = stage_fail(t, "the status fails: %s", client_op_error(op));
+        goto done;
+    }
+    *out = *client_status_result(op)->verdict;
+    for (uint32_t i = 0; i < out->count; i++) {
+        out->reasons[i].advice.text = NULL;
+    }
+done:
+    sim_driver_free(driver);
+    return good;
 }
 
 /* ---- forming the swarm ------------------------------------------------------------------------------------------- */

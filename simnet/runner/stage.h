@@ -6,6 +6,7 @@
 #ifndef SHOAL_STAGE_H
 #define SHOAL_STAGE_H
 
+#include "node/verdict/verdict.h"
 #include "simnet/faults/plan.h"
 #include "simnet/runner/run.h"
 #include "simnet/swarm/space_load.h"
@@ -31,6 +32,8 @@ void stage_record_progress(struct stage *t);
 bool stage_run_until(struct stage *t, uint64_t limit_us, bool (*done)(const void *ctx), const void *ctx);
 /* Sends a request and waits for the response. An error status in the response does not fail the run. */
 bool stage_request(struct stage *t, uint32_t number, struct user_request *request, struct user_result *ret_result);
+/* Runs `shoal status`. The remedies lose their `text`. */
+bool stage_verdict(struct stage *t, uint32_t number, struct swarm_verdict *out);
 
 /* Returns the first host after `number` that has joined and has not left, or 0. */
 uint32_t stage_next(struct stage *t, uint32_t number);

@@ -32,6 +32,23 @@ enum holding_form holdings_form(struct swarm *w, uint32_t host, const struct dig
     return read_form(w, host, d).form;
 }
 
+struct disk_holding holdings_peek(struct swarm *w, uint32_t host, const struct digest *d) {
+    struct disk_holding h = read_form(w, host, d);
+    uint8_t head[CHUNK_SHARD_HEAD];
+    size_t size = 0;
+    if (h.form != HOLDING_SHARD) {
+        return h;
+    }
+    struct txn *t = begin_read(store_of(w, host));
+    struct erasure_shard shard;
+    if (chunk_shard_head(t, d, head, &size) == 0 && erasure_parse(head, size, &shard)) {
+        h.k = shard.k;
+        h.index = shard.index;
+    }
+    store_abort(t);
+    return h;
+}
+
 static bool has_digest(const uint8_t *bytes, size_t size, const struct digest *d) {
     struct digest found;
     digest_of(bytes, size, &found);

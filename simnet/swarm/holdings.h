@@ -11,11 +11,13 @@ struct disk_holding {
     enum holding_form form;
     bool intact; /* A full copy matches its digest; a shard passes the store's checksums. */
     bool compressed;
-    unsigned k, index; /* Of an intact shard. */
+    unsigned k, index; /* Of a readable shard. */
 };
 
 /* Reads only the keys, so the bytes may have rotted. */
 enum holding_form holdings_form(struct swarm *w, uint32_t host, const struct digest *d);
+/* Reads only the keys and the header of a shard, and leaves `intact` false. */
+struct disk_holding holdings_peek(struct swarm *w, uint32_t host, const struct digest *d);
 struct disk_holding holdings_read(struct swarm *w, uint32_t host, const struct digest *d);
 /* Rebuilds the chunk from all hosts' disks into `out`, which has CHUNK_STORED_MAX bytes. Returns false if it cannot. */
 bool holdings_rebuild(struct swarm *w, const struct digest *d, uint8_t *out, size_t *ret_size);
