@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
+#include "node/base/phrase.h"
 #include "node/groups/storage/rows.h"
 #include "node/machine/machine.h"
 #include "node/store/store.h"
@@ -553,6 +554,31 @@ static const char *check_step(struct raft_checker *w, uint32_t host, uint32_t gr
     return steps_check(w->swarm, host, group, joint, &w->steps[group]);
 }
 
+/* The end of a joint configuration was judged at its beginning. A learner that has lost its replica holds nothing. */
+static const char *check_change(struct raft_checker *w, uint32_t host, uint32_t group,
+                                const struct raft_config *config) {
+    if (w->skips_steps) {
+        return NULL;
+    }
+    if (raft_config_joint(config)) {
+        return check_step(w, host, group, config);
+    }
+    const struct raft_config *before = checker_config(w, group);
+    if (!before || raft_config_joint(before) || has_lost_replica(w, group, before)) {
+        return NULL;
+    }
+    return steps_check_learners(w->swarm, host, group, before, config, &w->steps[group]);
+}
+
+static void trace_config(const struct raft_checker *w, uint32_t group, const struct raft_config *config) {
+    char text[PHRASE_SIZE] = "";
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        phrase_add(text, " %" PRIu32 ":%s%s%s", row->node, row->flags & RAFT_VOTER_OLD ? "O" : "",
+                   row->flags & RAFT_VOTER ? "V" : "", row->flags & RAFT_LEARNER ? "L" : "");
+    }
+    sim_remark(w->swarm->sim, "group %" PRIu32 " proposes the configuration%s", group, text);
+}
+
 static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_summary *now,
                                 const struct raft_status *st, uint64_t commit_before) {
     struct ledger *l = &w->ledgers[group];
@@ -572,8 +598,9 @@ static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t 
         wrong = check_counting(w, group, now->raft, v->commit, st->term);
     }
     const struct raft_config *config = raft_config(now->raft);
-    if (!wrong && v->leading && again && config->index > v->led_config && raft_config_joint(config)) {
-        wrong = check_step(w, host, group, config);
+    if (!wrong && v->leading && again && config->index > v->led_config) {
+        trace_config(w, group, config);
+        wrong = check_change(w, host, group, config);
     }
     v->led_config = config->index;
     return wrong;

@@ -82,6 +82,7 @@ struct raft_checker {
     uint32_t next_table;           /* The next group for checker_sample. */
     uint64_t lost_us;              /* Time of the last checker_lost, or 0. */
     bool is_suspended;             /* A disaster has forked the logs, so violations are expected. */
+    bool skips_steps;              /* The run measures an old release, whose steps may weaken a group. */
     bool allows_heirs;             /* An operator has confirmed a rescue in place. */
     uint32_t revived_host;         /* It runs from a disk that such a rescue has given up, so its logs may differ. */
     /* Optional. Called when a committed configuration promotes a learner. */
