@@ -4,6 +4,7 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "simnet/absences/internal.h"
+#include "simnet/swarm/checker.h"
 
 #define DISK_BYTES ((uint64_t)256 << 20)
 #define OUT_AFTER_MS 10000
@@ -72,6 +73,7 @@ static uint32_t record_run(const struct run_options *options, uint64_t seed, boo
                            struct absence_outcome *outcome, struct run_result *result) {
     struct absence_run *run = run_new(options, seed, RECORDED_PROTOCOL, result);
     run->stage.swarm.is_never_out = is_never_out;
+    run->stage.swarm.raft_checker->skips_steps = true;
     run_play(run);
     for (enum absence_measure measure = 0; measure < ABSENCE_MEASURES; measure++) {
         outcome->fatal[measure] |= run->outcome.fatal[measure];

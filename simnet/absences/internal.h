@@ -36,9 +36,11 @@ void absence_plan_parse(const char *name, struct absence_plan *out); /* The name
 #define LOSSES_OF_NOTHING 0x1u
 #define LOSSES_OF_DISKS 0x1feu
 #define LOSSES_OF_DOMAINS 0x1fffe00u /* hosts and zones */
+#define LOSSES_OF_OTHERS 0x2000000u
 #define LOSSES_ALL 0x3ffffffu
 /* The disks that a loss takes. It is empty for '0', and for a symbol that the layout lacks. */
 uint32_t absence_disks_of(const struct absence_plan *plan, char loss);
+uint32_t absence_count_data_disks(const struct absence_plan *plan, uint32_t disks); /* Witnesses do not count. */
 
 /* ---- the state of a run ---- */
 

@@ -111,7 +111,7 @@ struct history_listing {
     struct absence_plan plan;
 };
 
-static uint32_t count_data_disks(const struct absence_plan *plan, uint32_t disks) {
+uint32_t absence_count_data_disks(const struct absence_plan *plan, uint32_t disks) {
     uint32_t count = 0;
     for (uint32_t number = 1; number <= plan->disk_count; number++) {
         count += (disks >> number & 1) && plan->disks[number].role != MEMBER_WITNESS;
@@ -121,12 +121,12 @@ static uint32_t count_data_disks(const struct absence_plan *plan, uint32_t disks
 
 /* No data outgrows a witness. */
 static bool can_fill(const struct absence_plan *plan, char host) {
-    return count_data_disks(plan, absence_disks_of(plan, host)) > 0;
+    return absence_count_data_disks(plan, absence_disks_of(plan, host)) > 0;
 }
 
 /* Other layouts store the files of a coded bucket whole. */
 static bool can_code(const struct absence_plan *plan) {
-    return plan->replicas >= 3 && count_data_disks(plan, UINT32_MAX) >= 3;
+    return plan->replicas >= 3 && absence_count_data_disks(plan, UINT32_MAX) >= 3;
 }
 
 static void add_name(const struct history_listing *listing, const char *count, const char *absences, const char *form) {

@@ -47,10 +47,25 @@ void rules_check_away(struct absence_run *run) {
     compare(run, RULE_VOTE, BACK_QUORUM, &run->baseline->never_out);
 }
 
-void rules_check_moment(struct absence_run *run) {
-    if (run->baseline) {
-        compare(run, RULE_OLD_FILES, EVER_OLD, &run->baseline->never_out);
+/* The hosts that store data, without the one that was absent. */
+static unsigned count_other_hosts(const struct absence_plan *plan) {
+    const uint32_t others = absence_disks_of(plan, '*');
+    unsigned count = 0;
+    for (char host = 'a'; absence_disks_of(plan, host) != 0; host++) {
+        count += absence_count_data_disks(plan, others & absence_disks_of(plan, host)) > 0;
     }
+    return count;
+}
+
+void rules_check_moment(struct absence_run *run) {
+    if (!run->baseline) {
+        return;
+    }
+    struct absence_outcome reference = run->baseline->never_out;
+    if (count_other_hosts(&run->plan) >= run->plan.replicas) {
+        reference.fatal[EVER_OLD] |= LOSSES_OF_OTHERS; /* A group keeps an absent host only up to the replica count. */
+    }
+    compare(run, RULE_OLD_FILES, EVER_OLD, &reference);
 }
 
 static bool has_full_host(const struct absence_plan *plan) {
@@ -59,8 +74,17 @@ static bool has_full_host(const struct absence_plan *plan) {
 }
 
 void rules_check_end(struct absence_run *run) {
-    for (enum absence_measure measure = END_OLD; run->baseline && measure <= END_QUORUM; measure++) {
-        compare(run, RULE_RELEASE, measure, &run->baseline->release);
+    if (!run->baseline) {
+        return;
+    }
+    struct absence_outcome release = run->baseline->release;
+    if (run->plan.is_coded && has_full_host(&run->plan)) {
+        /* 0.8.0 decodes an arc that has lost its third voter, and never gives a full node its vote back. Those whole
+         * copies can survive a loss that the shards did not survive before the absence. */
+        release.fatal[END_OLD] |= run->baseline->never_out.fatal[END_OLD];
+    }
+    for (enum absence_measure measure = END_OLD; measure <= END_QUORUM; measure++) {
+        compare(run, RULE_RELEASE, measure, &release);
         if (!has_full_host(&run->plan)) {
             compare(run, RULE_RECOVERY, measure, &run->baseline->never_out);
         }
