@@ -1,9 +1,10 @@
-/* Machines of any size and role join, leave and return, while clients and other programs fill their disks (I22, I25).
- */
+/* Machines of any size and role join, leave and return, while clients and other programs fill their disks (I22, I25,
+ * I27). */
 #include <inttypes.h>
 #include <string.h>
 
 #include "crypto/count_of.h"
+#include "node/base/time_units.h"
 #include "node/store/disk_budget.h"
 #include "simnet/disasters/spread_internal.h"
 #include "simnet/world/disk_space.h"
@@ -143,15 +144,36 @@ static bool drain(struct disaster *d) {
     return household_check_failed_drain(d, host) && console_request(d, request);
 }
 
+/* The absent host may be needed for a quorum or for its space, so a put may fail. */
+static bool store_during_absence(struct disaster *d) {
+    for (uint64_t count = prng_range(&d->prng, 1, BURST_FILES_MAX); count > 0; count--) {
+        if (d->file_count == INVENTORY_MAX || console_host(d) == 0) {
+            return true;
+        }
+        if (!inventory_try_store(d)) {
+            return false;
+        }
+        if (d->response.status != 0) {
+            return true;
+        }
+    }
+    return true;
+}
+
 static bool leave_and_return(struct disaster *d) {
     const uint32_t host = console_host(d);
     struct sim_host *h = sim_host(d->stage.swarm.sim, host);
+    const uint64_t least_seconds = one_in(d, 3) ? 0 : d->stage.swarm.out_after_ms / MS_PER_SECOND;
     console_log(d, "host %" PRIu32 " is switched off", host);
     sim_host_crash(h, SIM_CRASH_POWER);
-    if (!console_wait(d, prng_range(&d->prng, 1, ABSENCE_SECONDS_MAX))) {
+    if (!console_wait(d, least_seconds + prng_range(&d->prng, 1, ABSENCE_SECONDS_MAX)) || !store_during_absence(d)) {
         return false;
     }
-    return (sim_host_up(h) || stage_start_node(&d->stage, host)) && console_wait(d, QUIET_SECONDS);
+    if (one_in(d, 3)) {
+        fill_with_other_files(d, host);
+    }
+    console_log(d, "host %" PRIu32 " is switched on", host);
+    return (sim_host_up(h) || stage_start_node(&d->stage, host)) && console_wait(d, REACTION_SECONDS);
 }
 
 static bool change_other_files(struct disaster *d) {
@@ -180,8 +202,7 @@ static bool take_step(struct disaster *d, struct chunk_spreads *spreads) {
     if (step == drain) {
         return true;
     }
-    const bool changes_members = step == join || step == leave_and_return; /* The absent host may go out. */
-    return household_await(d, (struct redundancy){.voters = voters}) && (changes_members || spread_check(d, spreads));
+    return household_await(d, (struct redundancy){.voters = voters}) && (step == join || spread_check(d, spreads));
 }
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
