@@ -17,6 +17,7 @@
 #define MOVE_DISKS                                                                                           \
     ". If a machine has died, move its disks (operations.md, \"Replace a dead machine\"). Only if they are " \
     "permanently lost, "
+#define REMOVE_LOST ", then 'shoal remove' the lost {one|ones}; a removal alone accepts the lower tolerance"
 #define SEE_OLD_COPY "(rescue-rollback.md, \"A node on an old copy\")"
 #define SEE_RETURN "(rescue-return.md, \"When a lost node returns\")"
 #define IF_LOST_RESCUE MOVE_DISKS "{rescue}"
@@ -59,6 +60,10 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_START_OR_REPLACE_WITNESS] =
         "check that {nodes} is running and reachable; if it is permanently lost, join a new node with '--role witness' "
         "and a ticket from 'shoal invite', then at once 'shoal remove' the lost one",
+    [REMEDY_START_OR_REPLACE_HOST] =
+        "start {nodes} again" MOVE_DISKS "join a new machine with 'shoal invite'" REMOVE_LOST,
+    [REMEDY_START_OR_REPLACE_IN_ZONE] =
+        "start {nodes} again" MOVE_DISKS "join a new machine in {its|their} zone with 'shoal invite'" REMOVE_LOST,
     [REMEDY_START_OR_REMOVE] = "start it again, or remove it with 'shoal remove'",
     [REMEDY_START_OR_REMOVE_WITNESS] =
         "start {nodes}, or remove it now with 'shoal remove': only then does {others} vote as the witness",
@@ -132,8 +137,8 @@ static const char *const templates[REMEDY_KINDS] = {
 
     [REMEDY_REMOVE_IF_GONE] = "run 'shoal remove {number}' if it will not return",
     [REMEDY_CANCEL_JOIN] = "run 'shoal remove {number}' to cancel the join",
-    [REMEDY_PURGE_OR_ADD_NODE] =
-        "see 'shoal status'; unless other programs took the space, remove files with 'shoal rm --now', or add a node",
+    [REMEDY_PURGE_OR_ADD_NODE] = "see 'shoal status'; unless other programs took the space, remove files with 'shoal "
+                                 "rm --now', or add the nodes that it advises",
     [REMEDY_START_OR_PURGE] = "start the node that 'shoal status' names, or remove files with 'shoal rm --now'",
     [REMEDY_RESTORE_FILE] = "if 'shoal lost' lists the file, try 'shoal reclaim OLD_DIR...' with any old disks; or "
                             "repair it with 'shoal restore BACKUP NAME'",
@@ -151,18 +156,18 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_WATCH_DISK] =
         "'shoal scrub --now' there, and then 'shoal lost', show whether any remains. Deleting a "
         "node's files also causes this; without such a cause, replace the disk after more than one error",
-    [REMEDY_REMOVE_FILES] =
-        "free some space with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node",
+    [REMEDY_REMOVE_FILES] = "free some space with 'shoal rm --now', raise the limit with 'shoal set NODE "
+                            "capacity=SIZE', or add {new nodes}",
     [REMEDY_REMOVE_FILES_UNDER] = "free some space under {text} on {nodes} with 'shoal rm --now', raise the limit with "
-                                  "'shoal set NODE capacity=SIZE', or add a node",
+                                  "'shoal set NODE capacity=SIZE', or add {new nodes}",
     [REMEDY_FREE_FILE_SYSTEM] = "free some space under {text} on {nodes}: delete other programs' files there, or "
                                 "enlarge the file system; until then, the node cannot even remove files",
     [REMEDY_ADD_SPACE] =
-        "free some space, enlarge the disk, raise the limit with 'shoal set NODE capacity=SIZE', or add a node",
+        "free some space, enlarge the disk, raise the limit with 'shoal set NODE capacity=SIZE', or add {new nodes}",
     [REMEDY_ADD_METADATA_SPACE] = "free some space on that file system, enlarge it, or remove small files",
     [REMEDY_ADD_CAPACITY] = "add a node, raise a capacity or remove files",
-    [REMEDY_ENLARGE_NODE] =
-        "free or enlarge its disk, add a larger node, or, beside two data nodes, run 'shoal set NODE role=witness'",
+    [REMEDY_ENLARGE_NODE] = "free or enlarge its disk, add a larger node, or, if two other hosts keep data, run 'shoal "
+                            "set NODE role=witness'",
 
     [REMEDY_ADD_NODES] = "add {number} more; 'shoal invite' creates a ticket",
     [REMEDY_ADD_STEADY_NODE] = "add a steady node, or run 'shoal set NODE role=steady'",
@@ -196,6 +201,14 @@ static const char *add_until(char text[PHRASE_SIZE], const char *from, const cha
     return from + size;
 }
 
+static void add_new_nodes(char text[PHRASE_SIZE], uint64_t count) {
+    if (count <= 1) {
+        phrase_add(text, "a node");
+        return;
+    }
+    phrase_add(text, "%" PRIu64 " nodes on separate machines", count);
+}
+
 static void add_field(char text[PHRASE_SIZE], const char *at, const struct remedy *remedy) {
     if (starts_with(at, "{nodes}")) {
         phrase_nodes(text, remedy->nodes);
@@ -205,6 +218,8 @@ static void add_field(char text[PHRASE_SIZE], const char *at, const struct remed
         if (remedy->number > 0) {
             phrase_add(text, " and then 'shoal set swarm replicas=%" PRIu64 "'", remedy->number);
         }
+    } else if (starts_with(at, "{new nodes}")) {
+        add_new_nodes(text, remedy->number);
     } else if (starts_with(at, "{others}")) {
         phrase_nodes(text, remedy->others);
     } else if (starts_with(at, "{number}")) {

@@ -34,6 +34,8 @@ enum remedy_kind {
     REMEDY_START_OR_AWAIT_OUT,
     REMEDY_START_OR_REPLACE,
     REMEDY_START_OR_REPLACE_WITNESS,
+    REMEDY_START_OR_REPLACE_HOST,
+    REMEDY_START_OR_REPLACE_IN_ZONE,
     REMEDY_START_OR_REMOVE,
     REMEDY_START_OR_REMOVE_WITNESS,
     REMEDY_START_OR_READDRESS,
@@ -135,7 +137,7 @@ struct remedy {
 };
 
 /* The sentence, in which {node}, {nodes}, {others}, {number}, {span} and {text} stand for the fields. {ONE|MANY}
- * depends on the number of `nodes`. */
+ * depends on the number of `nodes`, and {new nodes} stands for `number` of them. */
 const char *remedy_template(enum remedy_kind kind);
 /* Appends the sentence. */
 void remedy_print(char text[PHRASE_SIZE], struct remedy remedy);

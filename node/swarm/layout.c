@@ -48,6 +48,30 @@ static void add_candidate(const struct space_survey *s, struct swarm_layout layo
     }
 }
 
+/* Whether at least two other nodes keep data, and all of them are in one host or zone that `node` is outside. */
+static bool is_only_second(const struct members *members, uint32_t node, enum domain_kind kind) {
+    struct member_domain others = {.kind = kind};
+    unsigned count = 0;
+    for (size_t i = 0; i < members_count(members); i++) {
+        const struct member *row = members_at(members, i);
+        if (!member_keeps_data(row) || row->node == node) {
+            continue;
+        }
+        if (count++ == 0) {
+            others.node = row->node;
+        }
+        if (!members_in_domain(members, others, row->node)) {
+            return false;
+        }
+    }
+    return count > 1 && !members_in_domain(members, others, node);
+}
+
+/* As a witness, the node would leave all copies on one host or in one zone. */
+static bool must_keep_data(const struct members *members, const struct member *row) {
+    return is_only_second(members, row->node, DOMAIN_HOST) || is_only_second(members, row->node, DOMAIN_ZONE);
+}
+
 static void add_alternatives(const struct space_survey *s, struct layout_candidates *list) {
     const struct member *smallest = NULL, *witness = NULL;
     for (size_t i = 0; i < members_count(s->roster->members); i++) {
@@ -62,13 +86,15 @@ static void add_alternatives(const struct space_survey *s, struct layout_candida
             witness = row;
         }
     }
-    for (uint32_t replicas = TOLERANT_VOTERS; replicas > 0; replicas--) {
+    const bool keeps_smallest = smallest && must_keep_data(s->roster->members, smallest);
+    const uint32_t replicas_min = keeps_smallest ? 2 : 1; /* A single copy would be worse than that witness. */
+    for (uint32_t replicas = TOLERANT_VOTERS; replicas >= replicas_min; replicas--) {
         add_candidate(s, (struct swarm_layout){.replicas = replicas}, list);
     }
     for (uint32_t replicas = TOLERANT_VOTERS; witness && replicas > 1; replicas--) {
         add_candidate(s, (struct swarm_layout){replicas, witness->node, .role = MEMBER_STEADY}, list);
     }
-    if (smallest) {
+    if (smallest && !keeps_smallest) {
         add_candidate(s, (struct swarm_layout){TOLERANT_VOTERS, smallest->node, .role = MEMBER_WITNESS}, list);
     }
 }

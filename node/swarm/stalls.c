@@ -177,11 +177,17 @@ static uint32_t count_takers(const struct roster *r, struct member_domain domain
     return count;
 }
 
-/* With the stalled member, its domain could hold n replicas of an arc. Its loss spreads no arc worse if all replicas
+/* The seat of a witness needs no node that takes replicas. */
+static uint32_t copies_placed(const struct roster *r) {
+    const struct arc_strength placed = strength_of(r->members, placement_without_limits(r->placement, 0));
+    return MIN(placed.copies[DOMAIN_NODE], table_replicas(r).count);
+}
+
+/* With the stalled member, its domain could hold n copies of an arc. Its loss spreads no arc worse if all copies
  * still fit with at most n in each domain. */
 static bool spreads_without(const struct roster *r, struct member_domain stalled) {
     const uint32_t limit = count_takers(r, stalled, members_count(r->members)) + 1;
-    uint32_t missing = table_replicas(r).count;
+    uint32_t missing = copies_placed(r);
     for (size_t i = 0; i < members_count(r->members) && missing > 0; i++) {
         const struct member *row = members_at(r->members, i);
         if (takes_replicas(r, row) && count_takers(r, (struct member_domain){row->node, stalled.kind}, i) < limit) {

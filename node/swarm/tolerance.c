@@ -324,7 +324,7 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
         phrase_add(text, "node %" PRIu32 " cannot hold its share: ", small);
         remedy_print(text, (struct remedy){.kind = REMEDY_ENLARGE_NODE});
     } else if (faults.full != 0) {
-        phrase_add(text, "node %" PRIu32 " has a full disk: free some space on it, or add a node", faults.full);
+        phrase_add(text, "node %" PRIu32 " has a full disk: free some space on it, or add nodes", faults.full);
     } else if (faults.unreachable != 0) {
         remedy_print(text, (struct remedy){.kind = REMEDY_START_FIRST, .nodes = {1, {faults.unreachable}}});
     } else if (about.kind != DOMAIN_NODE) {

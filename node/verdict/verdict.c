@@ -113,20 +113,6 @@ static bool is_alone(const struct swarm_seen *s) {
  * and chooses the remedy. */
 typedef bool explain_cause(const struct swarm_seen *s, const char *lead, struct verdict_reason *out);
 
-/* A node that refuses a session, is refused one or is stalled may count as unreachable although it runs. */
-static struct node_list nodes_down(const struct swarm_seen *s, member_is *is) {
-    struct node_list list = {0};
-    for (size_t i = 0; i < s->count; i++) {
-        uint32_t node = s->members[i].node;
-        const bool is_refused =
-            facts_find(s->facts, FACT_LOST_WRITES, node) || facts_find(s->facts, FACT_REFUSES, node);
-        if (is(&s->members[i]) && !is_refused && !facts_find(s->facts, FACT_STALLED, node)) {
-            node_list_append(&list, node);
-        }
-    }
-    return list;
-}
-
 /* A copy may run on another member's machine, whose operator takes it for that member. */
 static void add_own_name(const struct swarm_seen *s, struct verdict_reason *out) {
     for (const struct client_member *member = s->members; member < s->members + s->count; member++) {
@@ -667,17 +653,6 @@ static bool reason_away(const struct swarm_seen *s, struct verdict_reason *out) 
     return away.count > 0;
 }
 
-static bool reason_out(const struct swarm_seen *s, struct verdict_reason *out) {
-    out->advice.nodes = nodes_down(s, is_out_and_silent);
-    if (out->advice.nodes.count > 0) {
-        phrase_nodes(out->problem, out->advice.nodes);
-        phrase_plural(out->problem, out->advice.nodes.count,
-                      " is out: it was unreachable for too long, and its replicas no longer count",
-                      " are out: they were unreachable for too long, and their replicas no longer count");
-    }
-    return verdict_explain_stalled_out(s, out) || out->advice.nodes.count > 0;
-}
-
 static bool reason_witness(const struct swarm_seen *s, struct verdict_reason *out) {
     if (count_members(s, is_data_node) == 0) {
         phrase_add(out->problem, "the swarm has only witnesses, so they store all data, as steady nodes do");
@@ -872,6 +847,7 @@ static const struct verdict_row {
      .remedy = REMEDY_SET_CLOCK},
     {.name = "clocks", .state = VERDICT_DEGRADED, .describe = reason_clocks, .remedy = REMEDY_SET_CLOCKS},
     {.name = "moving", .state = VERDICT_DEGRADED, .describe = reason_moving, .remedy = REMEDY_AWAIT_MOVES},
+    {.name = "out", .state = VERDICT_DEGRADED, .describe = verdict_reason_costly_out},
     {.name = "loss", .state = VERDICT_OK, .describe = verdict_reason_loss, .remedy = REMEDY_REVIEW_LOSS},
     {.name = "yielded", .state = VERDICT_OK, .describe = verdict_reason_yielded},
     {.name = "slow", .state = VERDICT_OK, .describe = reason_slow, .remedy = REMEDY_CHECK_SLOW_DISK},
@@ -899,7 +875,7 @@ static const struct verdict_row {
      .one = " is draining",
      .many = " are draining",
      .remedy = REMEDY_AWAIT_DRAIN},
-    {.name = "out", .state = VERDICT_OK, .describe = reason_out, .remedy = REMEDY_START_OR_REMOVE},
+    {.name = "out", .state = VERDICT_OK, .describe = verdict_reason_out, .remedy = REMEDY_START_OR_REMOVE},
     {.name = "relay", .state = VERDICT_OK, .describe = reason_only_relay, .remedy = REMEDY_ADD_RELAY},
     {.name = "mended",
      .state = VERDICT_OK,

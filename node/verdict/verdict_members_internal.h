@@ -106,6 +106,20 @@ static inline struct node_list list_members(const struct swarm_seen *s, member_i
     return list;
 }
 
+/* A node that refuses a session, is refused one or is stalled may count as unreachable although it runs. */
+static inline struct node_list nodes_down(const struct swarm_seen *s, member_is *is) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        uint32_t node = s->members[i].node;
+        const bool is_refused =
+            facts_find(s->facts, FACT_LOST_WRITES, node) || facts_find(s->facts, FACT_REFUSES, node);
+        if (is(&s->members[i]) && !is_refused && !facts_find(s->facts, FACT_STALLED, node)) {
+            node_list_append(&list, node);
+        }
+    }
+    return list;
+}
+
 static inline uint32_t count_members(const struct swarm_seen *s, member_is *is) {
     return list_members(s, is).count;
 }
@@ -124,6 +138,16 @@ static inline uint32_t add_nodes(char text[PHRASE_SIZE], const struct swarm_seen
     phrase_nodes(text, list);
     return list.count;
 }
+
+/* verdict_domains.c */
+/* Whether the return of all members that are out would spread the copies or the votes over more hosts, or zones. */
+bool verdict_out_costs_domain(const struct swarm_seen *s, enum domain_kind kind);
+/* The number of new nodes, each on its own host, after which the member stores fewer arcs. It is at least 1. */
+uint32_t verdict_nodes_to_relieve(const struct swarm_seen *s, const struct client_member *member);
+
+/* verdict_out.c. At most one of them applies. */
+bool verdict_reason_costly_out(const struct swarm_seen *s, struct verdict_reason *out);
+bool verdict_reason_out(const struct swarm_seen *s, struct verdict_reason *out);
 
 /* verdict_overdue.c */
 struct overdue_members {

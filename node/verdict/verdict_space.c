@@ -1,6 +1,7 @@
 /* The reasons of a verdict that concern disk space. */
 #include <inttypes.h>
 
+#include "crypto/minmax.h"
 #include "node/verdict/verdict_members_internal.h"
 
 static bool has_replicas(const struct client_member *member) {
@@ -17,6 +18,12 @@ static bool full_disks_are_unused(const struct swarm_seen *s) {
     return is_in_place && count_members(s, is_full_with_replicas) == 0;
 }
 
+/* Raises the number of new nodes in the remedy, so that they also relieve this member. */
+static void advise_relief(const struct swarm_seen *s, const struct client_member *member, struct verdict_reason *out) {
+    const uint32_t count = verdict_nodes_to_relieve(s, member);
+    out->advice.number = MAX(out->advice.number, count);
+}
+
 bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *fit = facts_find(s->facts, FACT_FILES_FIT, 0);
     struct node_list low = {0};
@@ -30,6 +37,7 @@ bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out
         const struct fact *usable = facts_find(s->facts, FACT_USABLE, member->node);
         if (usable && usable->value < member->capacity / DISK_WARNING_PARTS) {
             node_list_append(&low, member->node);
+            advise_relief(s, member, out);
             limits_fit |= fit && fit->other == member->node;
         }
     }
@@ -70,6 +78,7 @@ bool verdict_reason_full(const struct swarm_seen *s, struct verdict_reason *out)
         if (!disk_is_full(member)) {
             continue;
         }
+        advise_relief(s, member, out);
         const struct fact *full = facts_find(s->facts, FACT_FULL_STORES, member->node);
         if (full && full->value == 0 && member->role == MEMBER_WITNESS) {
             continue; /* chunks/ is the first to refuse writes, but may be empty there */
@@ -80,7 +89,8 @@ bool verdict_reason_full(const struct swarm_seen *s, struct verdict_reason *out)
     }
 
     if (!worst) {
-        out->advice = (struct remedy){.kind = REMEDY_REMOVE_FILES, .nodes = list_members(s, disk_is_full)};
+        out->advice.kind = REMEDY_REMOVE_FILES;
+        out->advice.nodes = list_members(s, disk_is_full);
         return true;
     }
     out->advice.kind = worst->value > 0 ? REMEDY_FREE_FILE_SYSTEM : REMEDY_REMOVE_FILES_UNDER;

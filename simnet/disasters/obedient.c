@@ -121,6 +121,14 @@ static enum action_outcome replace_node(struct disaster *d, const struct remedy 
     return remove_node(d, remedy);
 }
 
+/* The removal alone is the advice for an operator who has no further machine. */
+static enum action_outcome replace_or_remove_node(struct disaster *d, const struct remedy *remedy) {
+    if (find_spare_host(&d->stage.swarm) == 0) {
+        return remove_node(d, remedy);
+    }
+    return replace_node(d, remedy);
+}
+
 /* ---- data ---------------------------------------------------------------------------------------------------------
  */
 
@@ -310,6 +318,8 @@ static const struct obedient_action {
     [REMEDY_START_OR_READDRESS] = {.starts_nodes = true, .act = run_rescue},
     [REMEDY_START_OR_REPLACE] = {.starts_nodes = true, .act = replace_node},
     [REMEDY_START_OR_REPLACE_WITNESS] = {.starts_nodes = true, .act = replace_node},
+    [REMEDY_START_OR_REPLACE_HOST] = {.starts_nodes = true, .act = replace_or_remove_node},
+    [REMEDY_START_OR_REPLACE_IN_ZONE] = {.starts_nodes = true, .act = replace_or_remove_node},
     [REMEDY_START_OR_REMOVE] = {.starts_nodes = true, .act = remove_node},
     [REMEDY_START_OR_REMOVE_WITNESS] = {.starts_nodes = true, .act = remove_node},
     [REMEDY_START_OR_FIND_ORIGINAL] = {.starts_nodes = true, .act = run_rescue},

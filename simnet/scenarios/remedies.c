@@ -27,19 +27,28 @@ static const struct client_status *read_status(struct sim_fixture *d, uint32_t h
     return responded ? client_status_result(op) : NULL;
 }
 
-enum remedy_kind fixture_remedy_at(struct sim_fixture *d, uint32_t host, const char *reason) {
-    enum remedy_kind remedy = REMEDY_NONE;
+static struct remedy advice_at(struct sim_fixture *d, uint32_t host, const char *reason) {
+    struct remedy remedy = {.kind = REMEDY_NONE};
     struct sim_driver *driver;
     const struct client_status *status = read_status(d, host, &driver);
     for (uint32_t i = 0; status && i < status->verdict->count; i++) {
         const struct verdict_reason *found = &status->verdict->reasons[i];
         script_log(d->script, "%s: %s; %s", found->name, found->problem, found->remedy);
         if (strcmp(found->name, reason) == 0) {
-            remedy = found->advice.kind;
+            remedy = found->advice;
         }
     }
     sim_driver_free(driver);
+    remedy.text = NULL;
     return remedy;
+}
+
+enum remedy_kind fixture_remedy_at(struct sim_fixture *d, uint32_t host, const char *reason) {
+    return advice_at(d, host, reason).kind;
+}
+
+struct remedy fixture_advice(struct sim_fixture *d, const char *reason) {
+    return advice_at(d, 1, reason);
 }
 
 struct fact fixture_fact(struct sim_fixture *d, enum fact_kind kind, uint32_t node) {

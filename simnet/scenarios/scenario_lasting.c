@@ -122,6 +122,28 @@ void scenario_stalled_irreplaceable(struct script *s) {
     }
 }
 
+/* Nodes 1 and 4 share a machine, node 2 is the other server, and node 3 is the witness. */
+static uint64_t changes_beside_witness(struct script *s, uint32_t hung) {
+    const struct fixture_options options = {.nodes = 4,
+                                            .machines = 3,
+                                            .bits = 2,
+                                            .witnesses = 1 << 3,
+                                            .unique = true,
+                                            .out_after_ms = REDUNDANCY_OUT_AFTER_MS};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    struct lasting_fault fault = fault_of(d, LASTING_HUNG_DISK, hung);
+    fixture_run_for(d, REDUNDANCY_OUT_AFTER_MS);
+    const uint64_t changes = count_changes(d, &fault, 1);
+    lasting_end(&fault);
+    fixture_end(d);
+    return changes;
+}
+
+void scenario_stalled_beside_witness(struct script *s) {
+    script_expect(s, changes_beside_witness(s, 4) == 1, "a hung disk is not replaced by the other of its machine");
+    script_expect(s, changes_beside_witness(s, 2) == 0, "the only disk of the second server went out");
+}
+
 /* The three other nodes could hold all replicas. */
 void scenario_stalled_majority(struct script *s) {
     for (size_t i = 1; i < COUNT_OF(stopping) && !s->failed; i++) {

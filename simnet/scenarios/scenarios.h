@@ -309,6 +309,7 @@
     X(lasting_needed, "lasting-needed", "I22, status calls a full node needed while reads depend on it")               \
     X(stalled_stays_out, "stalled-stays-out", "a node that runs but does no work goes out once")                       \
     X(stalled_irreplaceable, "stalled-irreplaceable", "I25, it stays if no other machine can replace it")              \
+    X(stalled_beside_witness, "stalled-beside-witness", "I26, the other disk of its machine can replace it")           \
     X(stalled_majority, "stalled-majority", "I14, a fault of most members moves nothing")                              \
     X(maintenance, "maintenance", "a node is not marked out during its maintenance, but is afterwards")                \
     X(settings_kept, "settings-kept", "a node's settings are changed while it is down")                                \
@@ -531,6 +532,9 @@
     X(limit_unused, "limit-unused", "a full node reports its space, although the node with space has no arc")          \
     X(limit_weight, "limit-weight", "I25, other programs fill the only disk of a zone")                                \
     X(limit_void, "limit-void", "I25, an older release sets a limit that would cost copies")                           \
+    X(advice_dead_host, "advice-dead-host", "I27, a server that is out beside a witness degrades the swarm")           \
+    X(advice_full_servers, "advice-full-servers", "two full servers and a witness get the nodes that they need")       \
+    X(advice_second_host, "advice-second-host", "I25, no advice makes the only second host or zone a witness")         \
     X(replica_count_space, "replica-count-space", "more replicas than one disk can hold")                              \
     X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                    \
     X(drain_needs_host, "drain-needs-host",                                                                            \

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A degraded swarm shows in the metrics, in systemd's status line, in the manual's line for cron, and in backup and sync.
+# A degraded swarm shows in the metrics, in systemd's status line, in the manual's lines for cron, and in backup and sync.
 # shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2154
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/alerts_lib.sh"
@@ -7,8 +7,9 @@
 mkdir "$work/bin"
 ln -s "$real" "$work/bin/shoal"
 cron_mails() { # PATTERN
-    env -i PATH="$work/bin:/usr/bin:/bin" SHOAL_DATA="$work/1" \
-        sh -c "$(sed -n 's/^@daily //p' "$e2e/../../cli/manual/operations.md")" 2>&1 | grep -q "$1"
+    env -i HOME="$work" PATH="$work/bin:/usr/bin:/bin" SHOAL_DATA="$work/1" \
+        sh -c "$(sed -n 's/^@daily //p' "$e2e/../../cli/manual/operations.md")" >"$work/mail" 2>&1
+    grep -q "$1" "$work/mail"
 }
 cron_is_silent() {
     ! cron_mails ''
@@ -71,6 +72,21 @@ gauge_is 1 arcs_under_replicated 4 || fail "arcs without a leader do not count a
 stop_node 1
 cron_mails '^shoal: ' || fail "cron does not report a stopped node"
 ok "a lost quorum and a stopped node are reported"
+
+rm -r "${work:?}"/[1234] "$work"/[1234].port
+swarm 4 --arcs 4 --out-after 5s --capacity 64MiB
+wait_for 60 "cron is silent" cron_is_silent
+kill_nodes 4
+wait_for 60 "the node is out, and replaced" eval 'cron_mails "^ok: node 4 is out" && says 1 0 ^ok'
+expect 0 "cron reports a node that is out, although the verdict is ok" shoal 1 remove 4
+wait_for 60 "cron is silent" cron_is_silent
+random_file "$work/large" 80000000
+run put 1 "$work/large" large
+grep -q 'disk full' "$work/stderr" || fail "the put is not refused for space"
+cron_mails 'result="no_space"} 1' || fail "cron does not report a refused put"
+! cron_mails no_space || fail "cron reports the same refusal twice"
+ok "cron reports a refused put once"
+kill_nodes 1 2 3
 
 SHOAL_DATA=$work/served SHOAL_ARCS=4 SHOAL_LISTEN=127.0.0.1:0 SHOAL_S3_LISTEN=127.0.0.1:0 SHOAL_WEB_LISTEN=127.0.0.1:0 \
     SHOAL_PROBE_LISTEN=127.0.0.1:0 NOTIFY_SOCKET=$work/systemd "$real" serve >"$work/served.log" 2>&1 &

@@ -16,7 +16,7 @@ fill() { # FOLDER
         [ $count -lt 40 ] || fail "the swarm accepts more than it can keep two copies of"
     done
     run put 1 "$work/more" "$1/last"
-    grep -q "disk full.*shoal status.*shoal rm --now.*add a node" "$work/stderr" || fail "the refusal names no remedies"
+    grep -q "disk full.*shoal status.*shoal rm --now.*add the nodes" "$work/stderr" || fail "the refusal names no remedies"
     shows 1 '.members[1].replicas == 17' || fail "the small node has given up replicas"
 }
 

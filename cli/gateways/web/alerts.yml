@@ -31,7 +31,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Replicas are missing, or a disk or a clock has a problem.
+          summary: Replicas are missing, a host or zone is out, or a disk or a clock has a problem.
 
       - alert: ShoalNodeUnreachable
         expr: shoal_node_up == 0 unless shoal_node_maintenance == 1
