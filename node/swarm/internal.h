@@ -433,6 +433,8 @@ uint64_t upkeep_away_ms(const struct upkeep *u, size_t index);
 /* How long ago every arc had a leader. It is 0 during a handover between reachable nodes, when the old leader has
  * stopped counting an arc and the ping of the new one has not arrived. */
 uint64_t upkeep_leaderless_ms(const struct upkeep *u);
+/* How long the local replica of the root group has had no leader; 0 without a replica. */
+uint64_t upkeep_root_leaderless_ms(const struct upkeep *u);
 /* How long some arc has had no leader although every member was reachable. */
 uint64_t upkeep_unexplained_ms(const struct upkeep *u);
 /* Builds the command that changes a member's state, on condition that its row is still the given one. */

@@ -124,11 +124,21 @@ bool lost_quorum_root_is_among(const struct roster *r, node_test *passes) {
     return majority_passes(r, voters, count, passes);
 }
 
+/* A reachable voter may have lost its replica, as after a rollback. Only the failure of the elections shows that. */
+static bool root_elects_nobody(const struct roster *r) {
+    const bool lacks_member = roster_faults(r, (struct member_domain){0}).unreachable != 0;
+    return lacks_member && upkeep_root_leaderless_ms(r->upkeep) >= STRANDED_AFTER_MS;
+}
+
+static bool root_lacks_voters(const struct roster *r) {
+    return !lost_quorum_root_is_among(r, is_reachable) || root_elects_nobody(r);
+}
+
 /* The local replica and the route may be outdated, or may already show an heir. */
 bool lost_quorum_of_root(const struct roster *r) {
     const uint32_t *placed = NULL;
     const unsigned count = groups_placed(r->params.groups, GROUPS_ROOT, &placed);
-    return !lost_quorum_root_is_among(r, is_reachable) || !majority_passes(r, placed, count, is_reachable);
+    return root_lacks_voters(r) || !majority_passes(r, placed, count, is_reachable);
 }
 
 void lost_quorum_add_facts(const struct roster *r, struct facts *facts) {
@@ -143,7 +153,7 @@ void lost_quorum_add_facts(const struct roster *r, struct facts *facts) {
     if (is_stranded) {
         facts_add(facts, &(const struct fact){.kind = FACT_STRANDED});
     }
-    if (!lost_quorum_root_is_among(r, is_reachable)) {
+    if (root_lacks_voters(r)) {
         facts_add(facts, &(const struct fact){.kind = FACT_NO_ROOT_QUORUM});
     }
 }

@@ -50,11 +50,12 @@ struct upkeep {
     struct member_contact *contacts; /* parallel to the table's rows, which only grow */
     size_t count;
     uint64_t tick_ms;
-    uint64_t led_ms;     /* when every arc last had a leader, or when tracking began */
-    uint64_t absence_ms; /* when an unreachable member last explained a missing leader */
-    uint64_t out_ms;     /* when a member was last marked out, or when tracking began */
-    uint32_t out_count;  /* members that are out */
-    bool all_led;        /* the last tick found a leader for every arc */
+    uint64_t led_ms;      /* when every arc last had a leader, or when tracking began */
+    uint64_t root_led_ms; /* when the local root replica last had a leader, or did not exist */
+    uint64_t absence_ms;  /* when an unreachable member last explained a missing leader */
+    uint64_t out_ms;      /* when a member was last marked out, or when tracking began */
+    uint32_t out_count;   /* members that are out */
+    bool all_led;         /* the last tick found a leader for every arc */
     struct stalls stalls;
     struct leader_task *task;
 };
@@ -102,6 +103,17 @@ static bool all_reachable(const struct upkeep *u) {
     return true;
 }
 
+static bool root_replica_lacks_leader(const struct roster *r) {
+    struct groups_summary root;
+    struct raft_status status;
+    groups_summary(r->params.groups, GROUPS_ROOT, &root);
+    if (!root.raft) {
+        return false;
+    }
+    raft_status(root.raft, &status);
+    return status.role != RAFT_LEADER && status.leader_node == 0;
+}
+
 /* If this process was paused, the gap is no evidence about the others, so all members count as just reached. */
 static void note_alive(struct upkeep *u) {
     struct roster *r = u->roster;
@@ -122,6 +134,9 @@ static void note_alive(struct upkeep *u) {
         }
     }
 
+    if (was_paused || !root_replica_lacks_leader(r)) {
+        u->root_led_ms = now;
+    }
     u->all_led = led >= groups_count(r->params.groups) - 1;
     if (was_paused || u->all_led) {
         u->led_ms = now;
@@ -423,6 +438,10 @@ uint64_t upkeep_leaderless_ms(const struct upkeep *u) {
     return clock_now_ms(u->roster->params.clock) - u->led_ms;
 }
 
+uint64_t upkeep_root_leaderless_ms(const struct upkeep *u) {
+    return u->tick_ms - u->root_led_ms;
+}
+
 uint64_t upkeep_unexplained_ms(const struct upkeep *u) {
     return u->tick_ms - MAX(u->led_ms, u->absence_ms);
 }
@@ -570,7 +589,7 @@ void upkeep_start(struct upkeep *u) {
     struct roster *r = u->roster;
     upkeep_table(u);
     fit_start(r);
-    u->tick_ms = u->led_ms = clock_now_ms(r->params.clock);
+    u->tick_ms = u->led_ms = u->root_led_ms = clock_now_ms(r->params.clock);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }
 

@@ -125,7 +125,7 @@ static void add_own_name(const struct swarm_seen *s, struct verdict_reason *out)
 
 static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
     struct node_list stale = nodes_with(s, FACT_LOST_WRITES);
-    struct node_list down = nodes_down(s, is_unreachable);
+    struct node_list down = nodes_down(s, is_unavailable(s) ? is_absent : is_unreachable);
     if (stale.count == 0) {
         return false;
     }

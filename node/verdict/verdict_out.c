@@ -15,9 +15,8 @@ static bool describe_members(const struct swarm_seen *s, struct verdict_reason *
     out->advice.nodes = nodes_down(s, is_out_and_silent);
     if (out->advice.nodes.count > 0) {
         phrase_nodes(out->problem, out->advice.nodes);
-        phrase_plural(out->problem, out->advice.nodes.count,
-                      " is out: it was unreachable for too long, and its replicas no longer count",
-                      " are out: they were unreachable for too long, and their replicas no longer count");
+        phrase_plural(out->problem, out->advice.nodes.count, " is out: it was unreachable for too long",
+                      " are out: they were unreachable for too long");
     }
     return verdict_explain_stalled_out(s, out) || out->advice.nodes.count > 0;
 }

@@ -162,7 +162,7 @@ static const struct situation situations[] = {
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}),
      {{UP}, {UP}, {UP}, {.state = MEMBER_DRAINING, .alive = true}, {.state = MEMBER_OUT}, {.state = MEMBER_GONE}},
      "ok: node 4 is draining; wait: a node leaves when other nodes have taken over all its data\n"
-     "ok: node 5 is out: it was unreachable for too long, and its replicas no longer count; start it again, or remove "
+     "ok: node 5 is out: it was unreachable for too long; start it again, or remove "
      "it with 'shoal remove'\n"},
     {"more than a line holds",
      STATUS(.replicas = 1),
@@ -299,6 +299,14 @@ TEST(a_lost_quorum_is_explained) {
                         "5 of 64 arcs have no quorum, because too many replicas were on nodes that have been removed");
     expect_first_reason(out, 0, (struct facts){&root, 1, 1, 0}, VERDICT_DEGRADED,
                         "the member table has no quorum, so no node can join, leave or be replaced");
+}
+
+TEST(a_voter_that_is_out_is_preferred_to_a_rescue_from_an_old_copy) {
+    struct client_member members[] = {{UP}, {UP}, {.state = MEMBER_OUT, .replicas = 5}};
+    struct fact stale[] = {{.kind = FACT_LOST_WRITES, .node = 2}, {FACT_NO_QUORUM, 2, .value = 64}};
+    expect_first_reason(members, 0, (struct facts){stale, 2, 2, 0}, VERDICT_UNAVAILABLE,
+                        "all 64 arcs have no quorum, because node 2 runs on an old copy of its data "
+                        "directory, or lost writes, and node 3 is unreachable");
 }
 
 /* A server and its laptop. */
