@@ -309,9 +309,8 @@ const struct cli_option node_option_table[] = {
      "With --expect, found it with N replicas.",
      SETTING(read_replicas, 0)},
     {"out-after", 0, "TIME",
-     "Copy an unreachable or stalled node's data to other nodes after this timeout (default: 10m; 0 for never). Use "
-     "the same "
-     "value on all nodes.",
+     "Copy an unreachable or stalled node's data to other nodes after this timeout (default: 10m; 0 for never). The "
+     "node keeps the copies that its arcs need on its host or in its zone. Use the same value on all nodes.",
      SETTING(read_out_after, 0)},
     {"reads", 0, "quorum|lease",
      "Confirm each read with a quorum (default), or let a leader serve reads for 0.12 s after a quorum replied. "
