@@ -91,14 +91,20 @@ static void copy_confirmed(void *ctx, int status, const uint8_t *body, size_t si
     release_end(x);
 }
 
+/* A voter that is out may keep its vote for ever, so a release does not wait for it. */
+static bool must_confirm(const struct chunks *c, uint32_t node) {
+    return node != groups_self(c->params.groups) && groups_member_state(c->params.groups, node) != MEMBER_OUT;
+}
+
 static bool is_other_voter(const struct chunks *c, const struct raft_replica *row) {
-    return (row->flags & RAFT_VOTER) && row->node != groups_self(c->params.groups);
+    return (row->flags & RAFT_VOTER) && must_confirm(c, row->node);
 }
 
 /* Whether the other voters are all reachable, and a quorum by themselves. */
 static bool others_suffice(const struct chunks *c, const struct raft_config *config) {
-    uint32_t others = 0;
+    uint32_t voters = 0, others = 0;
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        voters += (row->flags & RAFT_VOTER) != 0;
         if (!is_other_voter(c, row)) {
             continue;
         }
@@ -107,10 +113,9 @@ static bool others_suffice(const struct chunks *c, const struct raft_config *con
         }
         others++;
     }
-    return others >= WITNESS_OTHERS_MIN && !raft_config_joint(config);
+    return others >= WITNESS_OTHERS_MIN && 2 * others > voters && !raft_config_joint(config);
 }
 
-/* `config` is NULL for that of the local replica. */
 static bool stands_in_for_host(const struct chunks *c, uint32_t group, const struct raft_config *config) {
     struct absence_view view;
     const struct groups *g = c->params.groups;
@@ -215,6 +220,29 @@ static void read_references(struct chunk_release *x) {
     groups_query(c->params.groups, x->group, &q, CHUNKS_ATTEMPT_MS, references_read, x);
 }
 
+static bool keeps_seat(const struct chunks *c, uint32_t group) {
+    struct absence_view view;
+    const struct groups *g = c->params.groups;
+    if (groups_places(g, group, groups_self(g))) {
+        return true;
+    }
+    return groups_absence_view(g, group, NULL, &view) && absence_keeps_votes(&view);
+}
+
+/* The local view only saves attempts that would fail. The leader's configuration decides. */
+static bool may_succeed(const struct chunks *c, uint32_t group, const struct raft_config *config) {
+    const struct route *route = groups_route(c->params.groups, group);
+    if (config->index >= route->config && (!others_suffice(c, config) || stands_in_for_host(c, group, config))) {
+        return false;
+    }
+    for (uint32_t i = 0; i < route->count; i++) {
+        if (must_confirm(c, route->nodes[i]) && !peers_reaches(c->params.peers, route->nodes[i])) {
+            return false;
+        }
+    }
+    return !groups_others_miss_chunks(c->params.groups, group);
+}
+
 static void release_begin(struct witness *w, const struct digest *digest) {
     struct chunks *c = w->chunks;
     const uint32_t group = chunks_group_of(c, digest);
@@ -223,14 +251,10 @@ static void release_begin(struct witness *w, const struct digest *digest) {
     if (!info.recovered || !repair_is_exempt(c, group)) {
         return;
     }
-    if (!groups_places(c->params.groups, group, groups_self(c->params.groups))) {
+    if (!keeps_seat(c, group)) {
         return; /* A voter that is leaving keeps its copies until its successor has them. */
     }
-    /* The local view only saves attempts that would fail. The leader's configuration decides. */
-    if (groups_others_miss_chunks(c->params.groups, group) || !chunks_reach_route(c, group)) {
-        return;
-    }
-    if (stands_in_for_host(c, group, NULL)) {
+    if (!may_succeed(c, group, &info.config)) {
         return;
     }
     CHECK(w->running < WITNESS_PAGE);

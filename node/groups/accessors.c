@@ -100,7 +100,7 @@ bool groups_absence_view(const struct groups *g, uint32_t group, const struct ra
     *out = (struct absence_view){.members = g->members,
                                  .config = config ? config : raft_config(r->raft),
                                  .replicas = placement_replicas(g->placement),
-                                 .placed_voters = groups_goal(g, group).voter_count,
+                                 .goal = groups_goal(g, group),
                                  .unlimited = placement_without_limits(g->placement, placed_arc(group)),
                                  .is_coded = group != GROUPS_ROOT && (!r->marks_known || groups_has_marks(g, group))};
     return true;

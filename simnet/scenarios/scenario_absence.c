@@ -102,6 +102,7 @@ void scenario_absent_vote(struct script *s) {
     return_to_minority(s, (struct fixture_options){.nodes = 3}, 1);
     return_to_minority(s, (struct fixture_options){.nodes = 3, .witnesses = NODE(3)}, 1);
     return_to_minority(s, (struct fixture_options){.nodes = 5, .replicas = 5}, 2);
+    return_to_minority(s, (struct fixture_options){.nodes = 5, .replicas = 5, .witnesses = NODE(4)}, 2);
 }
 
 /* ---- replicas ---------------------------------------------------------------------------------------------------- */
@@ -234,7 +235,21 @@ static void hold_on_witness(struct script *s, uint32_t nodes) {
     fixture_end(d);
 }
 
+/* One of four servers is out and keeps its vote, and the witness stands in for another. */
+static void release_beside_out(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 5, .replicas = 5, .witnesses = NODE(3)});
+    fixture_go_out(d, AWAY);
+    fixture_crash(d, 4, SIM_CRASH_POWER);
+    const struct coded_file f = coded_put(d);
+    script_require(s, holdings_form(&d->stage.swarm, 3, &f.digest) == HOLDING_FULL, "the witness stands in");
+    fixture_start(d, 4);
+    fixture_run_for(d, SWEPT_MS);
+    expect_form(&f, 3, HOLDING_NONE, "the witness fills up while a voter is out");
+    fixture_end(d);
+}
+
 void scenario_absent_witness(struct script *s) {
+    release_beside_out(s);
     hold_on_witness(s, 4);
     hold_on_witness(s, 5);
 }

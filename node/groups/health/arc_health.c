@@ -85,7 +85,7 @@ static bool is_retained(const struct replica *r, const struct raft_replica *row)
         return false;
     }
     if (row->flags & RAFT_VOTER) {
-        return plan_keeps_vote(r, row);
+        return plan_keeps_votes(r);
     }
     if (!roles_is_lasting_learner(r->groups, row)) {
         return false;

@@ -11,11 +11,13 @@ struct node_set {
 
 /* The replicas of an arc, by the part that they can play. */
 struct arc_roll {
-    unsigned voter_count;    /* in any state */
+    unsigned voter_count; /* in any state */
+    unsigned out_voters;
     struct node_set serving; /* the voters that are up */
     struct node_set holders; /* those of them that are no witness */
     struct node_set absent;  /* the data nodes that are out, or kept as learners since they were */
-    bool has_idle_witness;   /* it is out, or has no vote */
+    bool has_witness;
+    bool has_idle_witness; /* it is out, or has no vote */
 };
 
 static void add_node(struct node_set *set, uint32_t node) {
@@ -33,10 +35,12 @@ static struct arc_roll roll_of(const struct absence_view *view) {
         if (!member) {
             continue;
         }
+        roll.out_voters += votes && member->state == MEMBER_OUT;
         if (votes && member_serves(member)) {
             add_node(&roll.serving, row->node);
         }
         if (member->role == MEMBER_WITNESS) {
+            roll.has_witness = true;
             roll.has_idle_witness |= !votes || member->state == MEMBER_OUT;
             continue;
         }
@@ -49,11 +53,23 @@ static struct arc_roll roll_of(const struct absence_view *view) {
     return roll;
 }
 
-static unsigned count_outside(const struct absence_view *view, const struct node_set *set,
-                              struct member_domain domain) {
+static struct arc_nodes voters_in(const struct node_set *set) {
+    return (struct arc_nodes){.voters = set->nodes, .voter_count = set->count};
+}
+
+static bool have_same_voters(struct arc_nodes a, struct arc_nodes b) {
+    for (unsigned i = 0; i < a.voter_count; i++) {
+        if (!arc_nodes_has_voter(b, a.voters[i])) {
+            return false;
+        }
+    }
+    return a.voter_count == b.voter_count;
+}
+
+static unsigned count_outside(const struct absence_view *view, struct arc_nodes nodes, struct member_domain domain) {
     unsigned count = 0;
-    for (unsigned i = 0; i < set->count; i++) {
-        count += !members_in_domain(view->members, domain, set->nodes[i]);
+    for (unsigned i = 0; i < nodes.voter_count; i++) {
+        count += !members_in_domain(view->members, domain, nodes.voters[i]);
     }
     return count;
 }
@@ -61,7 +77,7 @@ static unsigned count_outside(const struct absence_view *view, const struct node
 static unsigned count_domains(const struct absence_view *view, const struct node_set *set, enum domain_kind kind) {
     struct node_set firsts = {0};
     for (unsigned i = 0; i < set->count; i++) {
-        if (count_outside(view, &firsts, (struct member_domain){set->nodes[i], kind}) == firsts.count) {
+        if (count_outside(view, voters_in(&firsts), (struct member_domain){set->nodes[i], kind}) == firsts.count) {
             add_node(&firsts, set->nodes[i]);
         }
     }
@@ -71,7 +87,7 @@ static unsigned count_domains(const struct absence_view *view, const struct node
 /* Whether `node` is on a host or in a zone that the set lacks, while the set has fewer than the replica count. */
 static bool adds_domain(const struct absence_view *view, const struct node_set *set, uint32_t node) {
     for (enum domain_kind kind = DOMAIN_HOST; kind <= DOMAIN_ZONE; kind++) {
-        const bool is_lacking = count_outside(view, set, (struct member_domain){node, kind}) == set->count;
+        const bool is_lacking = count_outside(view, voters_in(set), (struct member_domain){node, kind}) == set->count;
         if (is_lacking && count_domains(view, set, kind) < view->replicas) {
             return true;
         }
@@ -85,7 +101,7 @@ static bool some_loss_leaves(const struct absence_view *view, const struct arc_r
     for (enum domain_kind kind = DOMAIN_HOST; kind <= DOMAIN_ZONE; kind++) {
         for (unsigned i = 0; i < roll->holders.count; i++) {
             const struct member_domain lost = {roll->holders.nodes[i], kind};
-            const unsigned left = count_outside(view, &roll->holders, lost);
+            const unsigned left = count_outside(view, voters_in(&roll->holders), lost);
             if (!members_in_domain(view->members, lost, node) && left >= least && left < below) {
                 return true;
             }
@@ -97,9 +113,8 @@ static bool some_loss_leaves(const struct absence_view *view, const struct arc_r
 /* ---- replicas and votes ------------------------------------------------------------------------------------------ */
 
 static bool voters_are_restored(const struct absence_view *view, const struct arc_roll *roll) {
-    const struct arc_nodes present = {.voters = roll->serving.nodes, .voter_count = roll->serving.count};
     const struct arc_nodes placed = {.voters = view->unlimited.voters, .voter_count = view->unlimited.voter_count};
-    return strength_reaches(strength_of(view->members, present), strength_of(view->members, placed));
+    return strength_reaches(strength_of(view->members, voters_in(&roll->serving)), strength_of(view->members, placed));
 }
 
 /* A witness has a seat only while a host or a node is missing. It keeps the arc from being coded (absence_bars_coding).
@@ -135,32 +150,43 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
     return member->role != MEMBER_STEADY && roll.absent.count > 0 && is_needed(view, &roll, member);
 }
 
-bool absence_keeps_vote(const struct absence_view *view, const struct raft_replica *row) {
-    const struct member *member = members_find(view->members, row->node);
+/* Whether the serving voters are those of the goal, and at most a witness besides. */
+static bool serve_as_placed(const struct absence_view *view, const struct arc_roll *roll) {
+    const struct node_set *placed = roll->serving.count == view->goal.voter_count ? &roll->serving : &roll->holders;
+    return have_same_voters(voters_in(placed), view->goal) && roll->serving.count <= placed->count + 1;
+}
+
+/* Whether the goal would keep a quorum through some loss that stops the present voters. */
+static bool goal_survives_more(const struct absence_view *view, const struct arc_roll *roll) {
+    for (enum domain_kind kind = DOMAIN_NODE; kind < DOMAIN_KINDS; kind++) {
+        for (unsigned i = 0; i < roll->serving.count; i++) {
+            const struct member_domain lost = {roll->serving.nodes[i], kind};
+            const bool goal_survives = 2 * count_outside(view, view->goal, lost) > view->goal.voter_count;
+            if (goal_survives && 2 * count_outside(view, voters_in(&roll->serving), lost) <= roll->voter_count) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* An even number of voters needs as large a quorum as one more. */
+bool absence_keeps_votes(const struct absence_view *view) {
     const struct arc_roll roll = roll_of(view);
-    const unsigned left = roll.voter_count - 1;
-    CHECK(row->flags & RAFT_VOTER);
-    if (!member || member->state != MEMBER_OUT) {
+    const unsigned left = roll.serving.count;
+    if (roll.out_voters != 1 || roll.voter_count != left + 1) {
         return false;
     }
-    /* An even number of voters needs as large a quorum as one more. */
-    return left == view->placed_voters && left % 2 == 0 && left < view->replicas;
+    if (left % 2 != 0 || left >= view->replicas) {
+        return false;
+    }
+    return serve_as_placed(view, &roll) && !goal_survives_more(view, &roll);
 }
 
 static bool are_steady_and_up(const struct members *members, struct arc_nodes nodes) {
     for (unsigned i = 0; i < nodes.voter_count; i++) {
         const struct member *member = members_find(members, nodes.voters[i]);
         if (!member || !member_serves(member) || member->role != MEMBER_STEADY) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool have_same_voters(struct arc_nodes a, struct arc_nodes b) {
-    CHECK(a.voter_count == b.voter_count);
-    for (unsigned i = 0; i < a.voter_count; i++) {
-        if (!arc_nodes_has_voter(b, a.voters[i])) {
             return false;
         }
     }
@@ -193,8 +219,8 @@ bool absence_bars_move(const struct members *members, struct arc_nodes present, 
 
 bool absence_bars_coding(const struct absence_view *view) {
     const struct arc_roll roll = roll_of(view);
-    const unsigned k = shard_k(MIN(view->placed_voters, roll.voter_count));
-    if (roll.has_idle_witness) {
+    const unsigned k = shard_k(MIN(view->goal.voter_count, roll.voter_count));
+    if (roll.has_idle_witness || (roll.has_witness && roll.absent.count > 0)) {
         return true; /* The arc had whole copies, and needs them again when the witness votes. */
     }
     if (k >= shard_k(MIN(roll.holders.count + roll.absent.count, view->replicas))) {

@@ -12,15 +12,15 @@ struct absence_view {
     const struct members *members;
     const struct raft_config *config;
     unsigned replicas;
-    unsigned placed_voters;     /* of its goal */
+    struct arc_nodes goal;
     struct arc_nodes unlimited; /* its placement without limits */
     bool is_coded;              /* it has shards, or may have */
 };
 
 /* Whether a row of the configuration that has no vote must stay as a learner. */
 bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row);
-/* Whether a voter outside the goal keeps its vote. */
-bool absence_keeps_vote(const struct absence_view *view, const struct raft_replica *row);
+/* Whether the voters outside the goal keep their votes. They are one that is out, and perhaps the witness. */
+bool absence_keeps_votes(const struct absence_view *view);
 /* Whether an arc keeps its present voters, because the placement is weaker while a member is out. */
 bool absence_bars_move(const struct members *members, struct arc_nodes present, struct arc_nodes goal);
 /* Whether the arc must hold whole copies, because a new code would survive less than the arc did before the absence. */

@@ -688,7 +688,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
     }
 
     const struct raft_replica *extra = plan_surplus_voter(r, config, &goal, 0);
-    if (extra && plan_count_voters(config) > goal.count && !plan_keeps_vote(r, extra)) {
+    if (extra && plan_count_voters(config) > goal.count && !plan_keeps_votes(r)) {
         const struct raft_config joint = plan_removal(r, config, extra->id);
         return drop_voters(r, &joint, extra, may_start);
     }

@@ -191,7 +191,7 @@ bool plan_must_be_direct(const struct replica *r, const struct raft_config *conf
         }
     }
     const struct raft_replica *extra = plan_surplus_voter(r, config, goal, 0);
-    if (is_missing || !extra) {
+    if (is_missing || !extra || plan_keeps_votes(r)) {
         return false;
     }
     const struct raft_config joint = plan_removal(r, config, extra->id);
@@ -205,9 +205,9 @@ bool plan_keeps_replica(const struct replica *r, const struct raft_config *confi
     return groups_absence_view(r->groups, r->group, config, &view) && absence_keeps_replica(&view, row);
 }
 
-bool plan_keeps_vote(const struct replica *r, const struct raft_replica *row) {
+bool plan_keeps_votes(const struct replica *r) {
     struct absence_view view;
-    return groups_absence_view(r->groups, r->group, NULL, &view) && absence_keeps_vote(&view, row);
+    return groups_absence_view(r->groups, r->group, NULL, &view) && absence_keeps_votes(&view);
 }
 
 /* The other roles need no mark, because their learners last anyway. */

@@ -25,9 +25,9 @@ struct raft_config plan_removal(const struct replica *r, const struct raft_confi
 struct raft_config plan_direct(const struct replica *r, const struct raft_config *now, const struct goal *goal);
 bool plan_must_be_direct(const struct replica *r, const struct raft_config *config, const struct goal *goal);
 
-/* The rules of absence.h, for this replica's group. `row` is one of `config`, or of the present configuration. */
+/* The rules of absence.h, for this replica's group. */
 bool plan_keeps_replica(const struct replica *r, const struct raft_config *config, const struct raft_replica *row);
-bool plan_keeps_vote(const struct replica *r, const struct raft_replica *row);
+bool plan_keeps_votes(const struct replica *r);
 /* Makes learners of those leaving voters whose replicas must stay. */
 void plan_demote(const struct replica *r, struct raft_config *joint);
 

@@ -45,7 +45,7 @@ static void arc_init(struct arc_case *c, const char *words, unsigned replicas, c
     c->view = (struct absence_view){.members = c->members,
                                     .config = &c->config,
                                     .replicas = replicas,
-                                    .placed_voters = count,
+                                    .goal = {.voters = c->unlimited, .voter_count = count},
                                     .unlimited = {.voters = c->unlimited, .voter_count = count}};
 }
 
@@ -60,7 +60,7 @@ static bool decide(enum question question, const char *words, unsigned replicas,
     c.view.is_coded = question == KEEPS_SHARDS;
     switch (question) {
     case KEEPS_VOTE:
-        result = absence_keeps_vote(&c.view, row);
+        result = absence_keeps_votes(&c.view);
         break;
     case BARS_CODING:
         result = absence_bars_coding(&c.view);
@@ -135,6 +135,13 @@ TEST(a_vote_stays_if_the_quorum_would_be_as_large_without_it) {
     assert_true(decide(KEEPS_VOTE, "axuv bxuv cxuv dxuv exov", 5, "1234"));
     assert_false(decide(KEEPS_VOTE, "axuv bxuv cxuv dxov", 5, "123"));
     assert_false(decide(KEEPS_VOTE, "axuv bxuv cxuv dxov exov", 5, "123"));
+}
+
+TEST(a_witness_keeps_its_vote_too_unless_a_loss_would_spare_the_smaller_group) {
+    assert_true(decide(KEEPS_VOTE, "axuv byuv cyuv dzUv exov", 5, "123"));
+    assert_false(decide(KEEPS_VOTE, "axuv byuv cyuv dxUv exov", 5, "123"));
+    assert_false(decide(KEEPS_VOTE, "axuv byUv czov", 3, "1"));
+    assert_false(decide(KEEPS_VOTE, "axuv bxuv cxuv dxuv exov", 5, "123"));
 }
 
 TEST(a_vote_yields_to_an_operator) {
