@@ -82,6 +82,7 @@ void rules_check_end(struct absence_run *run) {
         /* 0.8.0 decodes an arc that has lost its third voter, and never gives a full node its vote back. Those whole
          * copies can survive a loss that the shards did not survive before the absence. */
         release.fatal[END_OLD] |= run->baseline->never_out.fatal[END_OLD];
+        release.fatal[END_NEW] |= run->baseline->never_out.fatal[END_OLD];
     }
     for (enum absence_measure measure = END_OLD; measure <= END_QUORUM; measure++) {
         compare(run, RULE_RELEASE, measure, &release);
