@@ -1,12 +1,12 @@
 #!/bin/sh
 # Three real nodes of an earlier release are upgraded one at a time under load, with one rollback.
 #
-# A run takes one release: 361ed56, or one from 88d52cbb (0.3.0) to 216dff9a (0.7.0). tests/sample.sh selects it, unless
+# A run takes one release: 361ed56, or one from 88d52cbb (0.3.0) to 41c013be (0.8.0). tests/sample.sh selects it, unless
 # OLD_RELEASE names it or OLD_SHOAL is its program. The program is otherwise built from git history, and kept beside the new one.
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 set -u
 if [ -z "${OLD_RELEASE:-}${OLD_SHOAL:-}" ]; then
-    for release in $(printf '%s\n' 361ed56 88d52cbb aa2a776a 163b185b 348af18c 216dff9a | sh "$(dirname "$0")/../sample.sh" pick 1 releases); do
+    for release in $(printf '%s\n' 361ed56 88d52cbb aa2a776a 163b185b 348af18c 216dff9a 41c013be | sh "$(dirname "$0")/../sample.sh" pick 1 releases); do
         OLD_RELEASE=$release sh "$0" || exit
     done
     exit 0
@@ -22,6 +22,7 @@ if [ ! -x "$old" ]; then
     sh "$e2e/build_release.sh" "$release" "$old" || exit
 fi
 case $("$old" --version 2>&1) in
+'shoal 0.8.0'*) protocol=14 refusal='protocol version|store format' ;;
 'shoal 0.7.0'*) protocol=13 refusal='protocol version|store format' ;;
 'shoal 0.6.0'*) protocol=12 refusal='protocol version|store format' ;;
 'shoal 0.5.0'*) protocol=11 refusal='protocol version|store format' ;;
