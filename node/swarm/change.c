@@ -152,7 +152,7 @@ static void refuse_step(struct change *c) {
         break;
     case MEMBER_OUT:
         finish(c, ERR_REFUSED, "node %" PRIu32 " %s", node,
-               remedy_refusal(text, "is out, and other nodes have taken over its data",
+               remedy_refusal(text, "is out, and the other nodes continue without it",
                               (struct remedy){.kind = REMEDY_REMOVE_IF_GONE, .number = node}));
         break;
     case MEMBER_JOINING:

@@ -126,8 +126,12 @@ bool lost_quorum_root_is_among(const struct roster *r, node_test *passes) {
 
 /* A reachable voter may have lost its replica, as after a rollback. Only the failure of the elections shows that. */
 static bool root_elects_nobody(const struct roster *r) {
-    const bool lacks_member = roster_faults(r, (struct member_domain){0}).unreachable != 0;
-    return lacks_member && upkeep_root_leaderless_ms(r->upkeep) >= STRANDED_AFTER_MS;
+    const struct route *route = groups_route(r->params.groups, GROUPS_ROOT);
+    bool lacks_voter = false;
+    for (uint8_t i = 0; i < route->count; i++) {
+        lacks_voter |= !is_reachable(r, route->nodes[i]);
+    }
+    return lacks_voter && upkeep_root_leaderless_ms(r->upkeep) >= STRANDED_AFTER_MS;
 }
 
 static bool root_lacks_voters(const struct roster *r) {

@@ -4,17 +4,33 @@
 #include "node/groups/placement/recoding.h"
 #include "node/swarm/internal.h"
 
+/* Such a voter may keep its vote for ever (I27). */
+static bool keeps_out_voter(const struct roster *r, const struct route *route) {
+    bool has_out = false;
+    for (uint8_t i = 0; i < route->count; i++) {
+        has_out |= groups_member_state(r->params.groups, route->nodes[i]) == MEMBER_OUT;
+    }
+    return has_out && route->count <= table_replicas(r).count;
+}
+
+static bool changes_voters(const struct roster *r, uint32_t group) {
+    const struct route *route = groups_route(r->params.groups, group);
+    const uint32_t *nodes = NULL;
+    const unsigned placed = groups_placed(r->params.groups, group, &nodes);
+    if (route->count < placed) {
+        return true;
+    }
+    return route->count != placed && !keeps_out_voter(r, route);
+}
+
 /* *ret_unknown counts the arcs without a route, as after a start. */
 static uint32_t count_changing(const struct roster *r, uint32_t *ret_unknown) {
     uint32_t changing = 0;
     *ret_unknown = 0;
     for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
-        const uint32_t *nodes = NULL;
-        uint32_t voters = groups_route(r->params.groups, group)->count;
-        if (voters == 0) {
+        if (groups_route(r->params.groups, group)->count == 0) {
             (*ret_unknown)++;
-        } else if (voters != groups_placed(r->params.groups, group, &nodes) ||
-                   groups_has_outdated_marks(r->params.groups, group)) {
+        } else if (changes_voters(r, group) || groups_has_outdated_marks(r->params.groups, group)) {
             changing++;
         }
     }

@@ -103,11 +103,16 @@ static bool all_reachable(const struct upkeep *u) {
     return true;
 }
 
+/* Only an active voter takes part in the elections. Any other replica may merely be out of touch. */
 static bool root_replica_lacks_leader(const struct roster *r) {
     struct groups_summary root;
     struct raft_status status;
     groups_summary(r->params.groups, GROUPS_ROOT, &root);
-    if (!root.raft) {
+    if (!root.raft || root.is_passive) {
+        return false;
+    }
+    const struct raft_replica *own = raft_config_find(raft_config(root.raft), root.replica);
+    if (!own || own->flags == RAFT_LEARNER) {
         return false;
     }
     raft_status(root.raft, &status);

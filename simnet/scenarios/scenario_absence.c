@@ -5,6 +5,7 @@
 
 #include "crypto/errors.h"
 #include "simnet/scenarios/coded_fixture.h"
+#include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/swarm/holdings.h"
@@ -157,31 +158,82 @@ void scenario_absent_rebuild(struct script *s) {
     fixture_end(d);
 }
 
-void scenario_absent_yields(struct script *s) {
+static void set_replicas(struct sim_fixture *d, uint32_t replicas) {
+    script_expect(d->script, fixture_replicas(d, 1, replicas) == 0, "the replica count cannot be changed");
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(d->script, fixture_fact(d, FACT_REPLICAS_CHANGING, 0).value == 0, "the change does not end");
+}
+
+static void lower_count_beside_vote(struct script *s) {
     struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 3});
     fixture_go_out(d, 3);
     script_require(s, row_of(d, 3).flags == RAFT_VOTER, "a node that is out keeps its vote");
-    script_expect(s, fixture_replicas(d, 1, 2) == 0, "the replica count cannot be lowered");
-    fixture_run_for(d, SETTLE_MS);
+    set_replicas(d, 4);
+    set_replicas(d, 2);
     expect_row(d, 3, 0, 0, "with two replicas");
     fixture_end(d);
+}
 
-    d = with_two_servers(s, 0);
+static void remove_kept(struct script *s) {
+    struct sim_fixture *d = with_two_servers(s, 0);
     fixture_go_out(d, AWAY);
     script_require(s, row_of(d, AWAY).is_kept, "a node that is out keeps its replica");
     remove_member(d, AWAY);
     expect_row(d, AWAY, 0, 0, "after its removal");
     fixture_end(d);
+}
 
-    d = found(s, (struct fixture_options){.nodes = 4, .layout = "abca"});
+static struct sim_fixture *with_full_learner(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 4, .layout = "abaa"});
     fixture_go_out(d, AWAY);
     (void)coded_put(d);
     return_full(d, AWAY);
     script_require(s, row_of(d, AWAY).is_kept, "a full node stays a learner");
+    return d;
+}
+
+static void drain_full_learner(struct script *s) {
+    struct sim_fixture *d = with_full_learner(s);
     node_of(d, AWAY)->leaving = true;
     script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, node_of(d, AWAY)->number, false) == 0, "the drain is refused");
     fixture_run_for(d, SETTLE_MS);
     script_expect(s, node_of(d, AWAY)->left, "the drain of a returned node does not end");
+    fixture_end(d);
+}
+
+static void lower_count_beside_full_learner(struct script *s) {
+    struct sim_fixture *d = with_full_learner(s);
+    set_replicas(d, 2);
+    script_expect(s, row_of(d, AWAY).is_kept, "the only replica on a host is dropped");
+    coded_fill_disk(d, AWAY, false);
+    fixture_run_for(d, SWEPT_MS);
+    fixture_end(d);
+}
+
+void scenario_absent_yields(struct script *s) {
+    lower_count_beside_vote(s);
+    remove_kept(s);
+    drain_full_learner(s);
+    lower_count_beside_full_learner(s);
+}
+
+/* While the node is out, one of the two other voters that it knows drains, and the other goes out for good. */
+void scenario_absent_successors(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 8, .layout = "abccaaaa"});
+    uint32_t on_a = 1, on_c = row_of(d, 3).id != 0 ? 3 : 4;
+    while (on_a < 8 && (row_of(d, on_a).id == 0 || node_of(d, on_a)->machine[0] != 'a')) {
+        on_a++;
+    }
+    const uint64_t id = row_of(d, AWAY).id;
+    fixture_go_out(d, AWAY);
+    fixture_go_out(d, on_c);
+    node_of(d, on_a)->leaving = true;
+    script_require(s, fixture_member(d, on_a, CLIENT_DRAIN, node_of(d, on_a)->number, false) == 0, "a voter drains");
+    fixture_run_for(d, SETTLE_MS);
+    script_require(s, node_of(d, on_a)->left, "the drain ends");
+    fixture_start(d, AWAY);
+    fixture_run_for(d, SWEPT_MS);
+    expect_row(d, AWAY, id, RAFT_VOTER, "after its return");
     fixture_end(d);
 }
 

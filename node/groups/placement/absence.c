@@ -25,6 +25,11 @@ static void add_node(struct node_set *set, uint32_t node) {
     set->nodes[set->count++] = node;
 }
 
+/* An operator may have given the member another role since, in which it never votes again. */
+static bool has_returned(const struct raft_replica *row, const struct member *member) {
+    return row->is_kept && member_serves(member) && member->role == MEMBER_STEADY;
+}
+
 static struct arc_roll roll_of(const struct absence_view *view) {
     const struct raft_config *config = view->config;
     struct arc_roll roll = {0};
@@ -46,7 +51,7 @@ static struct arc_roll roll_of(const struct absence_view *view) {
         }
         if (votes && member_serves(member)) {
             add_node(&roll.holders, row->node);
-        } else if (member->state == MEMBER_OUT || (row->is_kept && member_serves(member))) {
+        } else if (member->state == MEMBER_OUT || has_returned(row, member)) {
             add_node(&roll.absent, row->node);
         }
     }
@@ -143,7 +148,7 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
     if (member->state == MEMBER_OUT) {
         return is_needed(view, &roll, member);
     }
-    if (row->is_kept) {
+    if (has_returned(row, member)) {
         return !voters_are_restored(view, &roll);
     }
     /* A witness or a part-time node can lose its seat because another node is out. */
@@ -236,10 +241,10 @@ bool absence_bars_coding(const struct absence_view *view) {
 
 bool absence_bars_shard(const struct absence_view *view, uint32_t node) {
     const struct raft_replica *row = raft_config_find_node(view->config, node);
-    if (!row || !row->is_kept) {
+    const struct arc_roll roll = roll_of(view);
+    if (!row || !arc_nodes_has_voter(voters_in(&roll.absent), node) || (row->flags & RAFT_VOTER)) {
         return false;
     }
-    const struct arc_roll roll = roll_of(view);
     const unsigned other_shards = MAX(shard_k(roll.voter_count), 1) - 1;
     return some_loss_leaves(view, &roll, node, 0, other_shards);
 }

@@ -482,17 +482,28 @@ static enum replica_progress begin_addition(struct replica *r, const struct raft
     return MOVING;
 }
 
-/* Of several learners, the one in the highest state goes first, and then the latest. */
-enum learner_state { LEARNER_UNREACHABLE, LEARNER_LACKS_SPACE, LEARNER_ADVANCES };
+/* Of several learners, the one in the highest state goes first, and then the latest. Most that wait lack space. */
+enum learner_state { LEARNER_UNREACHABLE, LEARNER_WAITS, LEARNER_ADVANCES };
+
+/* A kept replica responds to nothing while it is passive, which can last until other nodes return (I9). */
+static bool is_dormant(const struct replica *r, const struct raft_replica *row) {
+    struct raft_status status;
+    if (!row->is_kept) {
+        return false;
+    }
+    raft_status(r->raft, &status);
+    const struct raft_progress *progress = replica_progress_of(&status, row->id);
+    return !progress || !progress->active;
+}
 
 static enum learner_state learner_state_of(const struct replica *r, const struct raft_replica *row) {
     if (!peers_alive(r->groups->params.peers, row->node)) {
         return LEARNER_UNREACHABLE;
     }
-    if (r->refusers & refuser_bit(row->id)) {
-        return LEARNER_LACKS_SPACE;
+    if ((r->refusers & refuser_bit(row->id)) || is_dormant(r, row)) {
+        return LEARNER_WAITS;
     }
-    return rebuild_space_is_short_at(r->groups, row->node) ? LEARNER_LACKS_SPACE : LEARNER_ADVANCES;
+    return rebuild_space_is_short_at(r->groups, row->node) ? LEARNER_WAITS : LEARNER_ADVANCES;
 }
 
 /* Returns the learner that is to be promoted or dropped next, or NULL. */
@@ -578,8 +589,8 @@ static enum replica_progress drop_voters(struct replica *r, const struct raft_co
 static const struct raft_replica *useless_learner(const struct replica *r, const struct raft_status *status,
                                                   const struct raft_config *config, const struct goal *goal) {
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
-        const bool is_kept = goal_has(goal, row->node) || roles_is_lasting_learner(r->groups, row);
-        if (row->flags == RAFT_LEARNER && (!is_kept || is_unusable(r, status, row))) {
+        const bool stays = goal_has(goal, row->node) || roles_is_lasting_learner(r->groups, row);
+        if (row->flags == RAFT_LEARNER && (!stays || is_unusable(r, status, row))) {
             return row;
         }
     }
@@ -671,7 +682,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
     if (learner) {
         const uint64_t config_index = config->index;
         advance_learner(r, status, config, learner, &goal);
-        if (state == LEARNER_LACKS_SPACE && raft_config(r->raft)->index == config_index) {
+        if (state == LEARNER_WAITS && raft_config(r->raft)->index == config_index) {
             return overtake_learner(r, config, &goal, may_start);
         }
         return state == LEARNER_UNREACHABLE ? WAITING : MOVING;

@@ -102,11 +102,19 @@ static bool is_awaited(const struct groups *g, const struct raft_replica *row) {
     return !is_out_learner && !node_confirmed(g, row->node);
 }
 
-/* Every voter that has not confirmed this incarnation is gone according to an intact table, and their successors have
- * confirmed it. */
+/* A member that is out may never return. It counts only once the group has had another configuration without it. */
+static bool has_left(const struct groups *g, uint32_t group, const struct raft_config *config, uint32_t node) {
+    const struct route *route = groups_route(g, group);
+    if (groups_member_state(g, node) == MEMBER_OUT) {
+        return route->config > config->index && !route_has_node(route, node);
+    }
+    return groups_is_gone(g, node);
+}
+
+/* Every awaited node has left according to an intact table, and their successors have confirmed this incarnation. */
 static bool successors_confirmed(const struct groups *g, uint32_t group, const struct raft_config *config) {
     for (uint32_t i = 0; i < config->count; i++) {
-        if (is_awaited(g, &config->replicas[i]) && !groups_is_gone(g, config->replicas[i].node)) {
+        if (is_awaited(g, &config->replicas[i]) && !has_left(g, group, config, config->replicas[i].node)) {
             return false;
         }
     }

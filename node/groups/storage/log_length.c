@@ -15,15 +15,21 @@ bool replica_backpressured(const struct replica *r) {
     return r->commit > r->saved && (too_long || too_long_together);
 }
 
-/* Returns the active voter with the lowest match index, or NULL. A kept learner counts as one, because only the log or
- * a snapshot can free its space (I21). A replica that is receiving a snapshot does not count. */
+/* A kept learner that is full counts as one, because only a snapshot can bring it the removals (I21). */
+static bool counts_as_voter(const struct replica *r, const struct raft_progress *progress) {
+    if (progress->flags != RAFT_LEARNER) {
+        return true;
+    }
+    const bool is_kept = raft_config_find(raft_config(r->raft), progress->id)->is_kept;
+    return is_kept && admission_level_of(r->groups, progress->node) >= DISK_LEVEL_NO_REPLICATION;
+}
+
+/* Returns the active voter with the lowest match index, or NULL. One that is receiving a snapshot does not count. */
 static const struct raft_progress *slowest_voter(struct replica *r, const struct raft_status *status) {
     const struct raft_progress *slowest = NULL;
     for (uint32_t i = 0; i < status->progress_count; i++) {
         const struct raft_progress *progress = &status->progress[i];
-        const struct raft_replica *row = raft_config_find(raft_config(r->raft), progress->id);
-        const bool is_voter = row->flags != RAFT_LEARNER || row->is_kept;
-        const bool counts = is_voter && progress->active && !progress->snapshot && progress->id != r->id;
+        bool counts = progress->active && !progress->snapshot && progress->id != r->id && counts_as_voter(r, progress);
         if (progress->snapshot && progress->id == r->slow.replica) {
             r->slow.replica = 0; /* Its progress timer restarts after the snapshot. */
         }
@@ -79,13 +85,13 @@ bool replica_held_up(struct replica *r) {
     return makes_progress(r, progress, GROUPS_CATCH_UP_MS);
 }
 
-/* Whether the nodes of all replicas have been reachable for at least `ms`. */
+/* Whether the nodes of all replicas have been reachable for at least `ms`. No entries are kept for one that is out. */
 static bool all_reachable(const struct replica *r, uint64_t ms) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
     for (uint32_t i = 0; i < config->count; i++) {
         const uint32_t node = config->replicas[i].node;
-        if (node == g->self) {
+        if (node == g->self || groups_member_state(g, node) == MEMBER_OUT) {
             continue;
         }
         if (!raft_nodes_alive(g->nodes, node) ||
