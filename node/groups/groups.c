@@ -288,7 +288,11 @@ void groups_summary(const struct groups *g, uint32_t group, struct groups_summar
     const struct replica *r = groups_replica(g, group);
     *out = (struct groups_summary){0};
     if (g->running && r) {
-        *out = (struct groups_summary){.raft = r->raft, .replica = r->id, .steps = r->steps, .led_term = r->led_term, .is_passive = r->activity == REPLICA_PASSIVE};
+        *out = (struct groups_summary){.raft = r->raft,
+                                       .replica = r->id,
+                                       .steps = r->steps,
+                                       .led_term = r->led_term,
+                                       .is_passive = r->activity == REPLICA_PASSIVE};
     }
 }
 

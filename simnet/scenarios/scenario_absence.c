@@ -165,10 +165,14 @@ static void set_replicas(struct sim_fixture *d, uint32_t replicas) {
 }
 
 static void lower_count_beside_vote(struct script *s) {
-    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 3});
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 3, .replicas = 2});
+    set_replicas(d, 3);
     fixture_go_out(d, 3);
     script_require(s, row_of(d, 3).flags == RAFT_VOTER, "a node that is out keeps its vote");
-    set_replicas(d, 4);
+    fixture_crash(d, 1, SIM_CRASH_PROCESS);
+    fixture_start(d, 1);
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, fixture_fact(d, FACT_REPLICAS_CHANGING, 0).value == 0, "an old change counts as unfinished");
     set_replicas(d, 2);
     expect_row(d, 3, 0, 0, "with two replicas");
     fixture_end(d);
