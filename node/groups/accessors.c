@@ -35,6 +35,12 @@ static uint32_t placed_arc(uint32_t group) {
     return group == GROUPS_ROOT ? 0 : group - 1;
 }
 
+/* The arc is as strong again once this learner votes, so no other node's limit may make up for it (I25). */
+static bool regains_vote(const struct groups *g, const struct raft_replica *row) {
+    const struct member *member = row->is_kept ? groups_member(g, row->node) : NULL;
+    return member && !member->fit.is_limited;
+}
+
 /* A route can lag behind the local replica, and merges the halves of a joint configuration. */
 static struct arc_nodes placed_goal(const struct groups *g, uint32_t group) {
     const struct route *route = routes_get(g->routes, group);
@@ -46,7 +52,7 @@ static struct arc_nodes placed_goal(const struct groups *g, uint32_t group) {
     uint32_t voters[RAFT_REPLICAS_MAX];
     unsigned count = 0;
     for (uint32_t i = 0; i < config->count; i++) {
-        if (config->replicas[i].flags & RAFT_VOTER) {
+        if ((config->replicas[i].flags & RAFT_VOTER) || regains_vote(g, &config->replicas[i])) {
             voters[count++] = config->replicas[i].node;
         }
     }
