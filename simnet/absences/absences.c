@@ -83,7 +83,7 @@ static uint32_t record_run(const struct run_options *options, uint64_t seed, boo
     return out_count;
 }
 
-/* A loss counts as survived only if it is with every seed, and so not by the luck of a placement or of a race. */
+/* A loss counts as survived only if it is with every seed, which makes the luck of a race less likely. */
 void absences_record(const struct run_options *options, struct run_result *result) {
     struct absence_baseline baseline = {.out_count = ABSENCE_DISKS_MAX};
     for (uint64_t seed = 1; seed <= RECORDED_SEEDS; seed++) {

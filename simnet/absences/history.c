@@ -167,6 +167,10 @@ static bool form_swarm(struct absence_run *run) {
 
 static void switch_off(struct absence_run *run, char host) {
     absence_log(run, "host %c is switched off", host);
+    for (uint32_t group = 0; group <= ABSENCE_ARCS; group++) {
+        run->former_voters[group] = survival_voters(run, group);
+    }
+    run->former_stops = survival_fatal_losses(run, END_QUORUM);
     run->absent_disks = absence_disks_of(&run->plan, host);
     for (uint32_t disk = 1; disk <= run->plan.disk_count; disk++) {
         if (is_absent(run, disk)) {

@@ -94,7 +94,9 @@ struct absence_run {
     uint32_t file_count;
     bool lacks_new_files; /* The swarm could not store all of them. */
     struct disk_contents contents[ABSENCE_DISKS_MAX + 1];
-    uint32_t absent_disks; /* the set that is switched off now */
+    uint32_t absent_disks;                    /* the set that is switched off now */
+    uint32_t former_voters[1 + ABSENCE_ARCS]; /* by group: the set of disks that voted before this absence */
+    uint32_t former_stops;                    /* the losses that cost a quorum then */
     uint32_t out_count;
     struct absence_outcome outcome;
     struct event watch;                              /* for EVER_OLD */
@@ -120,6 +122,7 @@ void survival_read_disks(struct absence_run *run);
 bool survival_disks_changed(struct absence_run *run); /* since the last reading, by their sizes */
 /* The fatal losses, by the last reading. The absent disks count as lost too, except for BACK_QUORUM. */
 uint32_t survival_fatal_losses(struct absence_run *run, enum absence_measure measure);
+uint32_t survival_voters(const struct absence_run *run, uint32_t group); /* a set of disks */
 /* Names a file or group that this fatal loss costs, and the disks that have it. */
 void survival_explain(struct absence_run *run, enum absence_measure measure, char loss, char out[PHRASE_SIZE]);
 

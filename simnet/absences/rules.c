@@ -35,16 +35,29 @@ static bool has_gained(const struct absence_run *run, enum absence_measure measu
     return (run->baseline->never_out.fatal[measure] & ~run->outcome.fatal[measure]) != 0;
 }
 
+static bool has_new_voter(const struct absence_run *run) {
+    for (uint32_t group = 0; group <= ABSENCE_ARCS; group++) {
+        if ((survival_voters(run, group) & ~run->former_voters[group]) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void rules_check_away(struct absence_run *run) {
     if (!run->baseline) {
         return;
     }
     compare(run, RULE_RELEASE, AWAY_FILES, &run->baseline->release);
     compare(run, RULE_RELEASE, AWAY_QUORUM, &run->baseline->release);
-    if (has_gained(run, AWAY_FILES) || has_gained(run, AWAY_QUORUM)) {
+    if (has_new_voter(run) || has_gained(run, AWAY_FILES) || has_gained(run, AWAY_QUORUM)) {
         return; /* The rebuild outranks the absent host's vote (I26). */
     }
-    compare(run, RULE_VOTE, BACK_QUORUM, &run->baseline->never_out);
+    struct absence_outcome reference = run->baseline->never_out;
+    if (run->plan.absence_count > 1 && run->plan.absences[0].returns_full) {
+        reference.fatal[BACK_QUORUM] |= run->former_stops; /* A full host may not have got its votes back. */
+    }
+    compare(run, RULE_VOTE, BACK_QUORUM, &reference);
 }
 
 /* The hosts that store data, without the one that was absent. */

@@ -119,6 +119,17 @@ static uint32_t find_lost_file(const struct absence_run *run, enum absence_measu
     return run->file_count;
 }
 
+uint32_t survival_voters(const struct absence_run *run, uint32_t group) {
+    const struct raft_config *config = checker_config(run->stage.swarm.raft_checker, group);
+    uint32_t disks = 0;
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if (row->flags != RAFT_LEARNER) {
+            disks |= 1u << copies_host(&run->stage.swarm, row->node);
+        }
+    }
+    return disks;
+}
+
 struct surviving_voters {
     const struct swarm *swarm;
     const struct raft_config *config;
