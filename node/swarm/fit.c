@@ -39,7 +39,6 @@ struct fit_look {
     bool is_paused;  /* an arriving arc waits for space */
     bool is_needed;  /* some arc would be stronger with this node, and a limit prevents that */
     bool is_pressed; /* it is full, or has become nearly full while it ran */
-    bool blocks;     /* it was out, and an arc that must lose a voter waits for its promotion */
     bool overflows;  /* it has yet to receive a share that does not fit */
 };
 
@@ -209,7 +208,7 @@ static uint64_t find_safe_limit(const struct fit_look *look, uint64_t arcs) {
         const uint64_t growth_bytes = (look->disk.space_bytes - look->disk.used_bytes) / look->placed;
         return limit_may_fall(s, arcs, s->arc_bytes + growth_bytes) ? arcs : NO_LIMIT;
     }
-    if (look->blocks && (look->is_full || look->is_paused)) {
+    if ((look->is_full || look->is_paused) && limit_must_free_seats(s)) {
         return 0; /* This frees its seats. The groups keep its copies despite the limit (I27). */
     }
     const uint64_t candidates[] = {limit_worth_taking(s, arcs), arcs, look->placed - look->arriving};
@@ -294,11 +293,9 @@ static void count_moves(struct fit_look *look, uint32_t arc) {
     const struct roster *r = look->roster;
     const uint32_t self = look->row->node;
     const struct arc_nodes goal = groups_goal(r->params.groups, arc + 1);
-    const struct route *route = groups_route(r->params.groups, arc + 1);
-    const bool votes = route_has_node(route, self);
+    const bool votes = route_has_node(groups_route(r->params.groups, arc + 1), self);
     if (arc_nodes_has_voter(goal, self)) {
         look->arriving += !votes;
-        look->blocks |= survey_is_kept(r, arc) && (look->survey->has_leaver || route->count > goal.voter_count);
         return;
     }
     if (arc_nodes_has_learner(goal, self)) {

@@ -168,6 +168,24 @@ static bool makes_another_steady(const struct facts *changes, uint32_t node) {
     return change && change->kind == FACT_ROLE && change->value == MEMBER_STEADY && change->node != node;
 }
 
+/* A node that was out keeps a share that does not fit, until other nodes need its seats (I27). */
+static bool cannot_take_share(const struct roster *r, const struct member *row) {
+    const struct groups *g = r->params.groups;
+    const struct node_space disk = survey_space_of(r, row);
+    if (!groups_has_feature(g, FEATURE_ABSENCES) || row->role != MEMBER_STEADY || row->fit.is_limited) {
+        return false;
+    }
+    if (disk.used_bytes < NEARLY_ALL(disk.space_bytes) && !rebuild_space_is_short_at(g, row->node)) {
+        return false;
+    }
+    uint32_t votes = 0;
+    for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(g); group++) {
+        const struct route *route = groups_route(g, group);
+        votes += route->count == 0 || route_has_node(route, row->node);
+    }
+    return votes < placement_load(r->placement, row->node);
+}
+
 /* Whether the change needs more of this node's disk. A learner may fall behind when it is full, but a voter may not. */
 static bool is_burdened(const struct facts *changes, uint32_t node, const struct node_load *load, bool decodes) {
     if (load->after == 0 || makes_another_steady(changes, node)) {
@@ -219,7 +237,7 @@ static void compare_loads(const struct roster *r, const struct facts *changes, c
             continue; /* A new learner takes only the arcs that fit. */
         }
         const bool keeps_share = load->learned == 0 && load->after <= placement_load(r->placement, row->node);
-        if (keeps_share && has_ample_voter && !out->decodes) {
+        if (keeps_share && has_ample_voter && !out->decodes && !cannot_take_share(r, row)) {
             continue; /* It is still receiving that share, and the change makes this no harder. */
         }
         const uint64_t capacity = capacity_after(changes, row);
@@ -254,6 +272,10 @@ static int place_changed(const struct roster *r, struct member_domain leaving, u
         }
         if (replicas > table_replicas(r).count) {
             row.fit.is_limited = false; /* The change is to give it its whole share. */
+        }
+        if (anticipates && leaving.node != 0 && cannot_take_share(r, &row)) {
+            row.fit.is_limited = true;
+            row.fit.arcs_max = 0;
         }
         if (anticipates) {
             survey_anticipate(r, &row);

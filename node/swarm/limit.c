@@ -1,5 +1,7 @@
 /* Judges a change of this node's limit or reported space by trying it in a copy of the member table (I25). SPACE.md
  * gives the rules. */
+#include <string.h>
+
 #include "crypto/minmax.h"
 #include "node/swarm/survey_internal.h"
 
@@ -152,6 +154,44 @@ bool limit_allows_space(struct space_survey *s, uint64_t space) {
         }
     }
     return is_safe_trial(s);
+}
+
+/* ---- the seats of a node that was out ---------------------------------------------------------------------------- */
+
+static bool must_lose_voter(const struct roster *r, const struct route *route) {
+    for (uint8_t i = 0; i < route->count; i++) {
+        if (groups_member_state(r->params.groups, route->nodes[i]) != MEMBER_UP) {
+            return true;
+        }
+    }
+    return route->count > table_replicas(r).count;
+}
+
+/* The copies need no comparison, because this node stays a learner. */
+static bool frees_seat(const struct roster *r, const struct placement *trial, uint32_t arc) {
+    const struct route *route = groups_route(r->params.groups, arc + 1);
+    const struct arc_nodes goal = placement_goal(trial, r->members, arc, route->nodes, route->count);
+    if (arc_nodes_has_voter(goal, r->swarm.self)) {
+        return false;
+    }
+    if (must_lose_voter(r, route)) {
+        return true;
+    }
+    struct arc_strength with_self = strength_of(r->members, placement_nodes(r->placement, arc));
+    memset(with_self.copies, 0, sizeof(with_self.copies));
+    return strength_reaches(strength_of(r->members, goal), with_self);
+}
+
+bool limit_must_free_seats(struct space_survey *s) {
+    const struct roster *r = s->roster;
+    bool must_free = false;
+    set_limit(s, begin_trial(s), 0);
+    struct placement *trial = place_trial(s);
+    for (uint32_t arc = 0; trial && arc < s->arcs && !must_free; arc++) {
+        must_free = survey_is_kept(r, arc) && frees_seat(r, trial, arc);
+    }
+    placement_free(trial);
+    return must_free;
 }
 
 /* ---- a part of a share ------------------------------------------------------------------------------------------- */

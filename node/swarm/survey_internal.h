@@ -68,6 +68,9 @@ struct layout_outlook survey_assess(const struct space_survey *s, struct swarm_l
 bool limit_may_fall(struct space_survey *s, uint64_t arcs, uint64_t arc_bytes);
 bool limit_may_rise(struct space_survey *s, uint64_t arcs);
 bool limit_allows_space(struct space_survey *s, uint64_t space); /* as in struct member_fit */
+/* Whether an arc in which this node is a kept learner must stop waiting for it: a voter must leave, or other nodes can
+ * form as strong a quorum. */
+bool limit_must_free_seats(struct space_survey *s);
 /* The arcs to take, if `fitting` fit today. A copy cannot be given back, so a part of a share that leaves the weakest
  * arc as it is must also fit when the other nodes are full (I22). */
 uint64_t limit_worth_taking(struct space_survey *s, uint64_t fitting);

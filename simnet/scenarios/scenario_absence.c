@@ -158,6 +158,31 @@ void scenario_absent_rebuild(struct script *s) {
     fixture_end(d);
 }
 
+/* The second server returns too small for the data. The operator tries a drain, and then adds a machine. */
+void scenario_absent_join(struct script *s) {
+    struct sim_fixture *d = found(
+        s, (struct fixture_options){.nodes = 5, .founders = 4, .layout = "abcad", .witnesses = NODE(3), .bits = BITS});
+    const struct coded_file old = coded_put(d);
+    fixture_go_out(d, AWAY);
+    for (int i = 0; i < 3 * FILES; i++) {
+        (void)coded_put(d);
+    }
+    return_full(d, AWAY);
+    const int rc = fixture_member(d, 1, CLIENT_MAY_DRAIN, node_of(d, 4)->number, false);
+    script_expect(s, rc == ERR_NO_SPACE, "a drain that needs the full node returns %s", err_name(rc));
+
+    fixture_join(d, 5, 1);
+    fixture_run_for(d, SWEPT_MS);
+    expect_healthy_arcs(d);
+    for (uint32_t group = 0; group <= 1u << BITS; group++) {
+        script_expect(s, !row_in(d, group, 1).id || !row_in(d, group, 4).id, "an arc still depends on one host");
+    }
+    expect_form(&old, AWAY, HOLDING_FULL, "a returned node has deleted its copy");
+    coded_fill_disk(d, AWAY, false);
+    fixture_run_for(d, SWEPT_MS);
+    fixture_end(d);
+}
+
 static void set_replicas(struct sim_fixture *d, uint32_t replicas) {
     script_expect(d->script, fixture_replicas(d, 1, replicas) == 0, "the replica count cannot be changed");
     fixture_run_for(d, SETTLE_MS);

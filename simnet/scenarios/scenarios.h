@@ -511,6 +511,7 @@
     X(absent_vote, "absent-vote", "I27, a node that nobody has replaced returns after another has died")               \
     X(absent_replica, "absent-replica", "I27, the second server returns full, and keeps its replica and its copies")   \
     X(absent_rebuild, "absent-rebuild", "I26, a returned node that is full holds up no rebuild")                       \
+    X(absent_join, "absent-join", "I22, a new machine helps a swarm whose returned node is full")                      \
     X(absent_yields, "absent-yields", "I27 yields to a lower replica count, a removal and a drain")                    \
     X(absent_successors, "absent-successors", "I27, a node returns after the voters that it knew have left")           \
     X(absent_replaced, "absent-replaced", "I27, nothing stays for a node that another host has replaced")              \

@@ -109,7 +109,7 @@ static unsigned count_expected(const struct replica *r) {
     return count;
 }
 
-/* The absence of a part-time node leaves an arc healthy, and so does a replica that stays for a member that is out.
+/* The absence of a part-time node leaves an arc healthy, and so does any state of a retained replica.
  * The status counts the reachable copies separately. */
 static bool is_healthy(const struct replica *r, bool taking_over) {
     struct raft_status status;
@@ -126,10 +126,13 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
         bool current = row->id == r->id || keeps_up(r, &status, row) || (taking_over && is_unqueried(r, &status, row));
-        if (!is_placed(r, row) && !is_retained(r, row)) {
+        if (is_retained(r, row)) {
+            continue;
+        }
+        if (!is_placed(r, row)) {
             return false;
         }
-        if (is_excused(r->groups, row->node) || groups_member_state(r->groups, row->node) == MEMBER_OUT) {
+        if (is_excused(r->groups, row->node)) {
             continue;
         }
         if (groups_is_unfit(r->groups, row->node) || missing_chunks_at(r->groups, row->node, r->group)) {

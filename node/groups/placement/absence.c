@@ -117,13 +117,21 @@ static bool some_loss_leaves(const struct absence_view *view, const struct arc_r
 
 /* ---- replicas and votes ------------------------------------------------------------------------------------------ */
 
+/* The placement's learners count too, unless they vote in place of another node. */
 static bool voters_are_restored(const struct absence_view *view, const struct arc_roll *roll) {
-    const struct arc_nodes placed = {.voters = view->unlimited.voters, .voter_count = view->unlimited.voter_count};
-    return strength_reaches(strength_of(view->members, voters_in(&roll->serving)), strength_of(view->members, placed));
+    struct node_set learners = {0};
+    for (unsigned i = 0; i < view->unlimited.learner_count; i++) {
+        if (!arc_nodes_has_voter(voters_in(&roll->serving), view->unlimited.learners[i])) {
+            add_node(&learners, view->unlimited.learners[i]);
+        }
+    }
+    struct arc_nodes present = voters_in(&roll->serving);
+    present.learners = learners.nodes;
+    present.learner_count = learners.count;
+    return strength_reaches(strength_of(view->members, present), strength_of(view->members, view->unlimited));
 }
 
-/* A witness has a seat only while a host or a node is missing. It keeps the arc from being coded (absence_bars_coding).
- */
+/* A witness has a seat only while a host or a node is missing. As a learner, it keeps the arc from being coded. */
 static bool is_needed(const struct absence_view *view, const struct arc_roll *roll, const struct member *member) {
     if (adds_domain(view, &roll->holders, member->node)) {
         return true;

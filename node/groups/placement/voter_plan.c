@@ -58,9 +58,25 @@ enum {
     RANK_SAME_ZONE = 4,
     RANK_SAME_HOST = 8,
     RANK_NOT_STEADY = 16,
-    RANK_UNREACHABLE = 32,
-    RANK_SAME_ROLE = 64
+    RANK_STAND_IN = 32,
+    RANK_UNREACHABLE = 64,
+    RANK_SAME_ROLE = 128
 };
+
+/* Whether the voter shares its host with another, while the group keeps a learner for a node that was out. That node
+ * may never get its vote back, so a witness must not leave first. */
+static bool is_stand_in(const struct replica *r, const struct raft_replica *voter) {
+    const struct raft_config *config = raft_config(r->raft);
+    const struct member_domain host = {voter->node, DOMAIN_HOST};
+    bool has_kept = false, shares_host = false;
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        has_kept |= row->is_kept;
+        if (row->id != voter->id && (row->flags & RAFT_VOTER)) {
+            shares_host |= members_in_domain(r->groups->members, host, row->node);
+        }
+    }
+    return has_kept && shares_host;
+}
 
 /* Of the voters outside the placement, the one with the highest rank leaves first. A voter on the host of the node
  * `arriving` (0 if none) leaves in the same step, so that a move never puts more replicas on a host. The same
@@ -79,6 +95,9 @@ static unsigned leaving_rank(const struct replica *r, const struct raft_replica 
         if (other && other->role == own->role) {
             rank |= RANK_SAME_ROLE;
         }
+    }
+    if (is_stand_in(r, row)) {
+        rank |= RANK_STAND_IN;
     }
     if (dead) {
         rank |= RANK_UNREACHABLE;
