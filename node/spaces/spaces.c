@@ -84,7 +84,7 @@ struct space_call {
     TAILQ_ENTRY(space_call) link;
     char name[SPACE_NAME_MAX]; /* The space, for a command. */
     size_t name_size;
-    struct buf steps; /* Collects the steps until they are proposed. */
+    struct buf steps; /* Collects the steps until they are proposed. A stale read keeps its query here. */
     bool large;
     uint64_t once;
     struct idempotency_key key;
@@ -241,6 +241,21 @@ static void read_responded(void *ctx, int status, const struct raft_config *conf
     respond(ctx, status, (struct space_bytes){result, size});
 }
 
+/* A local replica that turns out to be corrupt is being rebuilt, and the leader may have an intact one. */
+static void local_read_responded(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                                 size_t size) {
+    struct space_call *c = ctx;
+    struct query query;
+    if (status != ERR_DAMAGED || query_decode(c->steps.bytes, c->steps.size, &query) != 0) {
+        read_responded(c, status, config, result, size);
+        return;
+    }
+    struct digest id;
+    const uint32_t group = spaces_group(c->spaces, query.u.space.name, &id);
+    c->age_ms = 0;
+    groups_query(c->spaces->params.groups, group, &query, SPACES_TIMEOUT_MS, read_responded, c);
+}
+
 void spaces_read(struct spaces *s, const struct query *query, enum spaces_age age, spaces_cb *cb, void *ctx) {
     struct space_call *call = call_new(s, ctx);
     struct digest id;
@@ -248,7 +263,8 @@ void spaces_read(struct spaces *s, const struct query *query, enum spaces_age ag
     call->cb = cb;
     if (age == SPACES_STALE && spaces_here(s, group)) {
         call->age_ms = groups_state_age_ms(s->params.groups, group);
-        groups_query_local(s->params.groups, group, query, read_responded, call);
+        query_encode(query, &call->steps);
+        groups_query_local(s->params.groups, group, query, local_read_responded, call);
     } else {
         groups_query(s->params.groups, group, query, SPACES_TIMEOUT_MS, read_responded, call);
     }

@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/rot.h"
 #include "simnet/world/disk_space.h"
 
 #define SPACE "drill/keys"
@@ -397,6 +398,19 @@ void scenario_space_stale(struct script *s) {
     for (uint32_t node = 1; node <= 3; node++) {
         expect_age(d, node, "beside readers,", 0, fresh_ms);
     }
+    fixture_end(d);
+}
+
+void scenario_space_stale_corrupt(struct script *s) {
+    struct sim_fixture *d = space_fixture_new(s, 3);
+    (void)space_put_wait(d, 1, SPACE, "a", "1");
+    fixture_run_for(d, 10000);
+    bool has_rotted = false;
+    for (uint32_t group = 1; group <= 1u << d->stage.swarm.bits && !s->failed; group++) {
+        has_rotted |= rot_first(&d->stage.swarm, 2, TABLE_SPACES, group);
+    }
+    script_require(s, has_rotted, "a row of the space rots");
+    expect_age(d, 2, "the corrupt", 0, 0);
     fixture_end(d);
 }
 

@@ -257,6 +257,7 @@
     X(tolerance_repairing, "tolerance-repairing", "I22, a swarm with a witness cannot spare a node during a repair")   \
     X(often_away, "often-away", "the status notes a steady node that is often away")                                   \
     X(space_stale, "space-stale", "the age of stale reads at an isolated node")                                        \
+    X(space_stale_corrupt, "space-stale-corrupt", "I8, a stale read finds a corrupt row, and goes to the leader")      \
     X(lock_fair, "lock-fair", "a lock is granted in order, and its tokens rise even if its space is removed")          \
     X(lock_fenced, "lock-fenced", "writers with old tokens: after a guard, a removal, and forty days")                 \
     X(lock_fence_aged, "lock-fence-aged", "writers with old tokens, in a swarm that counts forty days of downtime")    \
