@@ -311,15 +311,22 @@ static const char *check_kept(const struct swarm *w, const struct members *table
 
 /* ---- planned steps (I24) ---- */
 
+/* A draining member never goes out, so it is lost as soon as the leader cannot reach it. */
+static bool is_lost(struct node *leader, const struct member *row) {
+    if (row->state == MEMBER_DRAINING) {
+        return !peers_alive(node_peers(leader), row->node);
+    }
+    return row->state != MEMBER_UP;
+}
+
 /* A lost voter or an unreachable successor leaves no choice of the order of the steps. */
-static bool is_forced(const struct members *table, const struct raft_config *joint,
-                      const struct labelled_voters *goal) {
+static bool is_forced(struct node *leader, const struct raft_config *joint, const struct labelled_voters *goal) {
+    const struct members *table = node_members(leader);
     for (const struct raft_replica *replica = joint->replicas; replica < joint->replicas + joint->count; replica++) {
         const struct member *row = members_find(table, replica->node);
         const bool voted = replica->flags & RAFT_VOTER_OLD, votes = replica->flags & RAFT_VOTER;
-        const bool is_lost = voted && row->state != MEMBER_UP && row->state != MEMBER_DRAINING;
         const bool is_substitute = votes && !voted && !is_placed(goal, row);
-        if (is_lost || is_substitute) {
+        if ((voted && is_lost(leader, row)) || is_substitute) {
             return true;
         }
     }
@@ -349,7 +356,7 @@ static const char *check_planned(const struct swarm *w, const struct members *ta
 
 const char *steps_check(struct swarm *w, uint32_t host, uint32_t group, const struct raft_config *joint,
                         struct group_steps *steps) {
-    const struct node *node = swarm_node(w, host)->node;
+    struct node *node = swarm_node(w, host)->node;
     const struct members *table = node_members(node);
     const bool is_automatic = begin_step(node, group, joint, steps);
     if (!has_feature(node, FEATURE_RECODING) || !knows_members(table, joint)) {
@@ -363,7 +370,7 @@ const char *steps_check(struct swarm *w, uint32_t host, uint32_t group, const st
 
     const bool has_absences = has_feature(node, FEATURE_ABSENCES);
     const char *wrong = NULL;
-    if (!is_forced(table, joint, &goal)) {
+    if (!is_forced(node, joint, &goal)) {
         wrong = check_planned(w, table, joint, &goal);
     } else if (!has_absences) {
         return NULL; /* Older protocols promise nothing for a step that a failure has forced. */
