@@ -102,13 +102,21 @@ static struct raft_config sole_config(const struct groups *g, const struct rescu
                                 .replicas = {{.id = id, .node = g->self, .flags = RAFT_VOTER}}};
 }
 
+/* A survivor that has only just returned is still out, and the next step must not drop it for that (I27). */
+static bool is_kept(const struct groups *g, const struct raft_replica *row) {
+    if (row->flags == RAFT_LEARNER || !groups_has_feature(g, FEATURE_ABSENCES)) {
+        return row->is_kept;
+    }
+    return groups_member_state(g, row->node) == MEMBER_OUT && groups_member_role(g, row->node) == MEMBER_STEADY;
+}
+
 static struct raft_config forced_config(const struct replica *r, const struct rescue_order *order) {
     struct raft_config config = sole_config(r->groups, order, r->id);
     for (uint32_t i = 0; i < order->learner_count && config.count < RAFT_REPLICAS_MAX; i++) {
         const struct raft_replica *row = raft_config_find_node(raft_config(r->raft), order->learners[i]);
         if (row && row->id != r->id && !raft_config_find_node(&config, row->node)) {
-            config.replicas[config.count++] =
-                (struct raft_replica){.id = row->id, .node = row->node, .flags = RAFT_LEARNER, .is_kept = row->is_kept};
+            config.replicas[config.count++] = (struct raft_replica){
+                .id = row->id, .node = row->node, .flags = RAFT_LEARNER, .is_kept = is_kept(r->groups, row)};
         }
     }
     return config;
