@@ -16,13 +16,16 @@
 #include "node/base/time_units.h"
 #include "tests/sync/model.h"
 
-#define BYTES_MAX 64
+#define RECORD_MAX 64
+#define CONTENT_BYTES_MAX (64 << 20) /* of one seed */
 
 struct object {
     char name[MODEL_PATH_SIZE];
     uint64_t version, stored_ms, size, mtime_ns;
     uint32_t mode, record_size;
-    uint8_t bytes[BYTES_MAX], record[BYTES_MAX];
+    uint8_t *bytes; /* in `contents` */
+    uint8_t record[RECORD_MAX];
+    struct digest digest;
 };
 
 struct bucket {
@@ -44,6 +47,9 @@ struct shoal_op {
 };
 
 bool folder_is_full, folder_is_unreachable;
+uint64_t folder_bytes_read;
+static uint8_t contents[CONTENT_BYTES_MAX];
+static size_t contents_size;
 static struct bucket now, snapshot;
 static uint64_t last_number, loss_ms;         /* of versions and bookmarks; of the pending loss, or 0 */
 static uint64_t forgotten_from, forgotten_to; /* the bookmarks that a rollback has undone */
@@ -71,6 +77,7 @@ static struct object *store(struct object o) {
     place = place ? place : &now.objects[now.count++];
     o.version = ++last_number;
     o.stored_ms = model_now_ns / NS_PER_MS;
+    digest_bytes(o.bytes, o.size, &o.digest);
     *place = o;
     return place;
 }
@@ -82,7 +89,10 @@ static struct shoal_attributes attributes_of(const struct object *o) {
 
 static struct object object_of(const char *name, const struct shoal_attributes *attributes, size_t size) {
     struct object o = {.size = size, .mode = attributes->mode, .mtime_ns = attributes->mtime_ns};
-    CHECK(size <= BYTES_MAX && attributes->user_size <= BYTES_MAX && strlen(name) < sizeof(o.name));
+    CHECK(contents_size + size <= sizeof(contents));
+    CHECK(attributes->user_size <= RECORD_MAX && strlen(name) < sizeof(o.name));
+    o.bytes = contents + contents_size;
+    contents_size += size;
     memcpy(o.name, name, strlen(name));
     o.record_size = (uint32_t)attributes->user_size;
     if (o.record_size > 0) {
@@ -129,12 +139,10 @@ static bool has_version(const struct object *o, const struct shoal_version *vers
 }
 
 static const struct shoal_file *file_of(struct shoal_op *op, const struct object *o) {
-    struct digest digest;
     op->file = (struct shoal_file){
         .name = o->name, .size = o->size, .modified_ms = o->stored_ms, .attributes = attributes_of(o)};
     put_u64(op->file.version.bytes, o->version);
-    digest_bytes(o->bytes, o->size, &digest);
-    memcpy(op->file.digest.bytes, digest.bytes, sizeof(digest.bytes));
+    memcpy(op->file.digest.bytes, o->digest.bytes, sizeof(o->digest.bytes));
     return &op->file;
 }
 
@@ -182,6 +190,7 @@ REPLACE(int, shoal_read, struct shoal_op *op, const uint8_t **ret_bytes, size_t 
     *ret_bytes = op->objects->bytes + op->taken;
     *ret_size = 1 + model_draw(op->objects->size - op->taken);
     op->taken += *ret_size;
+    folder_bytes_read += *ret_size;
     return 0;
 }
 
@@ -213,14 +222,15 @@ REPLACE(struct shoal_op *, shoal_put_bytes, struct shoal *s, const char *name, c
 }
 
 REPLACE(struct shoal_op *, shoal_put, struct shoal *s, const char *name, const struct shoal_change_options *options) {
-    const struct object o = object_of(name, &options->attributes, 0);
+    const struct object o = object_of(name, &options->attributes, MODEL_SIZE_MAX);
     struct shoal_op *op = respond(0, &o, 1);
+    op->objects->size = 0;
     op->put_options = *options;
     return op;
 }
 
 REPLACE(int, shoal_write, struct shoal_op *op, const void *bytes, size_t size, size_t *ret_taken) {
-    CHECK(op->objects->size + size <= BYTES_MAX);
+    CHECK(op->objects->size + size <= MODEL_SIZE_MAX);
     memcpy(op->objects->bytes + op->objects->size, bytes, size);
     op->objects->size += size;
     return 0;
@@ -406,7 +416,7 @@ static void change_mode(const char *path, uint32_t mode) {
 const struct model_side folder_side = {list, save, remove_path, rename_path, change_mode};
 
 void folder_reset(void) {
-    now.count = snapshot.count = 0;
+    now.count = snapshot.count = contents_size = 0;
     now.bookmark = last_number = loss_ms = forgotten_from = forgotten_to = 0;
     accepted_ms = 0;
     era = 1;

@@ -20,6 +20,7 @@
 #define MODEL_PATH_SIZE 112
 #define MODEL_FILES_MAX 256
 #define MODEL_DISKS 3
+#define MODEL_SIZE_MAX 32768 /* of a file of a user */
 #define MODEL_USER 1000
 #define MODEL_NO_OWNER UINT32_MAX /* A listing then shows all metadata of a stored file. */
 
@@ -98,10 +99,21 @@ void disk_remove_state(void);
 bool disk_corrupt(const char *directory); /* its base; false: there is none */
 /* Gives a directory the birth time of a copy. */
 void disk_renew(const char *path);
+/* Lets the disk fill up after so many further bytes. statvfs does not show a quota, and a lazy one ignores
+ * posix_fallocate. */
+enum disk_limit { LIMIT_NONE, LIMIT_SIZE, LIMIT_QUOTA, LIMIT_LAZY_QUOTA };
+void disk_restrict(enum disk_limit limit, uint64_t free_bytes);
+uint64_t disk_bytes_left(void);
+/* Hides a path of the tree and its content from the engine, but not from users. It ends the last hiding. */
+enum disk_hiding { HIDING_NONE, HIDING_DENIED, HIDING_BROKEN, HIDING_MOUNT, HIDING_SOCKET, HIDINGS };
+void disk_hide(const char *path, enum disk_hiding hiding);
+bool disk_is_hidden(const char *path);
+size_t disk_count_trashed(uint64_t content); /* 0 stands for any */
 
 /* ---- folder.c ---- */
 
 extern bool folder_is_full, folder_is_unreachable;
+extern uint64_t folder_bytes_read;
 void folder_reset(void);
 void folder_take_snapshot(void);
 /* Returns to the snapshot. Only a bookmark reveals that, unless it is recorded. */

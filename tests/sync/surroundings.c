@@ -19,6 +19,7 @@
 
 #define START_NS (1800000000 * NS_PER_SECOND)
 #define THREADS_MAX 1024
+#define SIZE_BITS 16
 
 uint64_t model_now_ns;
 static const char *program;
@@ -75,13 +76,13 @@ void model_log(const char *format, ...) {
 
 void model_fill(uint64_t content, uint8_t *bytes, size_t size) {
     for (size_t at = 0; at < size; at += sizeof(content)) {
-        put_u64(bytes + at, content << 8 | size);
+        put_u64(bytes + at, content << SIZE_BITS | size);
     }
 }
 
 uint64_t model_content(const uint8_t *bytes, size_t size) {
-    const bool is_whole = size >= sizeof(uint64_t) && size == bytes[sizeof(uint64_t) - 1];
-    return is_whole && get_u64(bytes) == get_u64(bytes + size - sizeof(uint64_t)) ? get_u64(bytes) >> 8 : 0;
+    const bool is_whole = size >= sizeof(uint64_t) && size == get_u64(bytes) % (1 << SIZE_BITS);
+    return is_whole && get_u64(bytes) == get_u64(bytes + size - sizeof(uint64_t)) ? get_u64(bytes) >> SIZE_BITS : 0;
 }
 
 /* A thread runs when it is joined, so the first worker of a pool takes all jobs in order. */
