@@ -21,7 +21,7 @@ struct base_row {
     uint8_t value[];
 };
 
-/* The body may drop the row that it gets. */
+/* The body may drop or replace the row that it gets. */
 #define EACH_ROW(row, table) \
     for (struct base_row *row = row_after(table, NULL), *next; row && (next = row_after(table, row), true); row = next)
 

@@ -61,7 +61,7 @@ bool base_get(const struct sync_base *base, enum base_kind kind, uint64_t key, v
 const char *base_text(const struct sync_base *base, enum base_kind kind, uint64_t key); /* or NULL */
 /* Returns NULL if there is no such row. The value is valid until that row changes. */
 const uint8_t *base_value(const struct sync_base *base, enum base_kind kind, uint64_t key, size_t *ret_size);
-/* The visitor may drop the row that it gets. */
+/* The visitor may drop or replace the row that it gets. */
 typedef void base_visitor(void *ctx, uint64_t key, const uint8_t *value, size_t size);
 void base_each(struct sync_base *base, enum base_kind kind, base_visitor *visit, void *ctx);
 size_t base_count(const struct sync_base *base, enum base_kind kind);

@@ -50,6 +50,19 @@ bool conflict_is_name(const char *name) {
     return split(name).number > 0;
 }
 
+size_t conflict_stem_size(const char *name) {
+    return split(name).stem_size;
+}
+
+bool conflict_is_name_for(const char *name, const char *original, const struct digest *digest) {
+    const struct name_parts a = split(name), b = split(original);
+    char digits[1 + HEX_SIZE(DIGITS / 2)] = "-";
+    hex_encode(digest->bytes, DIGITS / 2, digits + 1);
+    const bool has_same_stem = a.stem_size == b.stem_size && memcmp(name, original, a.stem_size) == 0;
+    return a.number > b.number && has_same_stem && strcmp(a.extension, b.extension) == 0 &&
+           strstr(name + a.stem_size, digits);
+}
+
 static void format_tag(const struct conflict_naming *naming, unsigned number, char out[TAG_SIZE]) {
     char host[CONFLICT_HOST_MAX + 1] = "host", digits[HEX_SIZE(DIGITS / 2)];
     const size_t host_size = MIN(strcspn(naming->host, "."), CONFLICT_HOST_MAX);

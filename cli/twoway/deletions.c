@@ -1,6 +1,8 @@
 /* Judges the deletions of a plan (I17, I23). One whose content another path keeps is a move. Any other is a loss. */
+#include <errno.h>
 #include <stdlib.h>
 
+#include "cli/tree/file_time.h"
 #include "cli/twoway/merge_internal.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
@@ -11,6 +13,7 @@
 
 struct deletion {
     uint64_t content;
+    uint64_t time_ns; /* on the side that has deleted it */
     struct merge_item *item;
     /* Only the first deletion with a content has these two. */
     size_t moved;  /* of those deletions */
@@ -26,10 +29,11 @@ struct judgement {
     size_t count;
     struct key_set *doomed;                   /* the keys of the deletions from both sides */
     struct key_set late_contents, late_sizes; /* of the files that have yet to reach this side */
+    struct key_set failed_traits;             /* of those that have failed before their content was known */
     struct key_set unnamed_contents;          /* of those that wait for a stored name */
     uint64_t left, created, held;             /* files that stay; those of them that are new; older holds */
     uint64_t losses, moves;
-    bool is_blind; /* a directory of the other side is unreadable, so any file may have moved there */
+    bool is_blind; /* any file may have moved into a corrupt directory of the other side */
 };
 
 static bool is_deletion(const struct merge_item *item) {
@@ -49,8 +53,10 @@ static void collect(struct judgement *j) {
         struct agreed_row row;
         if (is_deletion(item) && item->step == j->step) {
             CHECK(rows_get(m->base, item->key, item_entry(item)->path, &row));
-            j->deletions[j->count++] =
-                (struct deletion){.content = census_content_key(&row.digest), .item = item, .was_held = row.is_held};
+            j->deletions[j->count++] = (struct deletion){.content = census_content_key(&row.digest),
+                                                         .time_ns = row.time_ns[other_side(step_target(j->step))],
+                                                         .item = item,
+                                                         .was_held = row.is_held};
         }
     }
     qsort(j->deletions, j->count, sizeof(*j->deletions), by_content);
@@ -115,12 +121,27 @@ static void note_rows(struct judgement *j) {
     }
 }
 
+/* A move keeps the size of a file, and its time or else its name. */
+static uint64_t trait_of(const struct tree_entry *file, uint64_t time_or_name) {
+    return stamp_of_local(&(const struct volume){0}, 0, file->size, time_or_name, 0);
+}
+
+static uint64_t name_of(const struct tree_entry *file) {
+    return base_path_key(sys_base_name(file->path));
+}
+
+/* A file that has moved into a directory without access is intact, like one in an excluded directory. After an I/O
+ * error, its old path may have the last copy (I23). */
+static bool is_corrupt_directory(const struct tree_entry *entry) {
+    const bool is_denied = entry->error == EACCES || entry->error == EPERM;
+    return entry->is_directory && entry->state == ENTRY_UNREADABLE && !is_denied && !clutter_is_path(entry->path);
+}
+
 /* A file that waits for a name, or that the local disk refuses, must not keep the old one from making way. */
 static void note_item(struct judgement *j, const struct merge_item *item) {
     const enum side target = step_target(j->step);
     const struct tree_entry *source = item->entry[other_side(target)];
-    j->is_blind |=
-        source && source->is_directory && source->state == ENTRY_UNREADABLE && !clutter_is_path(source->path);
+    j->is_blind |= source && is_corrupt_directory(source);
     if (!source || source->is_directory || item->state == ITEM_LEFT_OUT || step_deletes(item->step)) {
         return;
     }
@@ -138,6 +159,9 @@ static void note_item(struct judgement *j, const struct merge_item *item) {
         return;
     } else if (source->has_digest && item->step != STEP_NONE) {
         key_set_add(&j->late_contents, census_content_key(&source->digest));
+    } else if (item->state == ITEM_FAILED || item->state == ITEM_FORBIDDEN || item->state == ITEM_STALE) {
+        key_set_add(&j->failed_traits, trait_of(source, (uint64_t)entry_modified_ns(source)));
+        key_set_add(&j->failed_traits, trait_of(source, name_of(source)));
     } else {
         key_set_add(&j->late_sizes, source->size);
     }
@@ -151,12 +175,17 @@ static bool makes_way(const struct merge_item *item) {
 }
 
 static bool is_early(struct judgement *j, const struct deletion *d, struct key_set *busy_sizes) {
-    const uint64_t size = item_entry(d->item)->size;
+    const struct tree_entry *file = item_entry(d->item);
+    const uint64_t size = file->size;
     if (key_set_has(&j->unnamed_contents, d->content) && !makes_way(d->item)) {
         return true;
     }
     if (d->is_moved || size == 0) {
         return false;
+    }
+    if (key_set_has(&j->failed_traits, trait_of(file, d->time_ns)) ||
+        key_set_has(&j->failed_traits, trait_of(file, name_of(file)))) {
+        return true;
     }
     return j->is_blind || key_set_has(&j->late_contents, d->content) || key_set_has(&j->late_sizes, size) ||
            key_set_has(busy_sizes, size);
@@ -220,6 +249,7 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
         keep_crossed_files(j);
     }
     for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
+        d->item->is_moved = d->is_moved && j->step == STEP_TRASH;
         if (is_early(j, d, busy_sizes)) {
             d->item->step = STEP_WAIT;
             j->left++;
@@ -258,6 +288,7 @@ void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_s
         free(j.deletions);
         key_set_clear(&j.late_contents);
         key_set_clear(&j.late_sizes);
+        key_set_clear(&j.failed_traits);
         key_set_clear(&j.unnamed_contents);
     }
     key_set_clear(&doomed);
@@ -266,4 +297,54 @@ void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_s
     for (struct merge_item *item = m->items; m->refused_losses > 0 && item < m->items + m->count; item++) {
         item->step = is_deletion(item) ? STEP_WAIT : item->step;
     }
+}
+
+/* ---- moves that need no trash ------------------------------------------------------------------------------------ */
+
+struct move_search {
+    struct key_set doomed;        /* the keys of the deletions */
+    struct key_set wanted, found; /* from key_of_file */
+    arrival_test *has_arrived;
+    void *ctx;
+};
+
+/* With another time, an equal file is a duplicate. The trash then keeps the deleted directory complete. */
+static uint64_t key_of_file(const struct agreed_row *row) {
+    return census_content_key(&row->digest) ^ row->time_ns[SIDE_STORED] ^ row->is_link;
+}
+
+static void note_arrival(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
+    struct move_search *s = ctx;
+    const bool is_wanted = !path.is_directory && key_set_has(&s->wanted, key_of_file(row));
+    if (is_wanted && !key_set_has(&s->doomed, key) && s->has_arrived(s->ctx, path.path, row)) {
+        key_set_add(&s->found, key_of_file(row));
+    }
+}
+
+static uint64_t key_of_deletion(const struct merge *m, const struct merge_item *item) {
+    struct agreed_row row;
+    CHECK(rows_get(m->base, item->key, item_entry(item)->path, &row));
+    return key_of_file(&row);
+}
+
+void merge_confirm_moves(struct merge *m, arrival_test *has_arrived, void *ctx) {
+    struct move_search s = {.has_arrived = has_arrived, .ctx = ctx};
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        item->is_moved &= is_deletion(item) && item_entry(item)->size > 0;
+        if (is_deletion(item)) {
+            key_set_add(&s.doomed, item->key);
+        }
+        if (item->is_moved) {
+            key_set_add(&s.wanted, key_of_deletion(m, item));
+        }
+    }
+    if (s.wanted.count > 0) {
+        rows_each(m->base, BASE_AGREED, note_arrival, &s);
+    }
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        item->is_moved = item->is_moved && key_set_has(&s.found, key_of_deletion(m, item));
+    }
+    key_set_clear(&s.doomed);
+    key_set_clear(&s.wanted);
+    key_set_clear(&s.found);
 }

@@ -47,8 +47,7 @@ static void doubt(struct two_way_pass *pass, const char *cause) {
     }
 }
 
-static int move_bookmark(struct two_way_pass *pass, struct shoal_bookmark_token *token) {
-    const int action = pass->sync->params.options->dry_run ? SHOAL_BOOKMARK_CHECK : SHOAL_BOOKMARK_MOVE;
+static int use_bookmark(struct two_way_pass *pass, int action, struct shoal_bookmark_token *token) {
     char bucket[SHOAL_BUCKET_MAX + 1];
     bool is_rolled_back = false;
     TRY(losses_bookmark(pass->up.target_side.shoal, folder_bucket(pass->up.to, bucket), action, token,
@@ -57,6 +56,18 @@ static int move_bookmark(struct two_way_pass *pass, struct shoal_bookmark_token 
         doubt(pass, "the swarm has been rolled back");
     }
     return CLI_DONE;
+}
+
+/* Two directories that move one bookmark could hide a rollback from each other, so a copy only checks it. */
+static int move_bookmark(struct two_way_pass *pass, struct shoal_bookmark_token *token) {
+    if (pass->sync->params.options->dry_run) {
+        return use_bookmark(pass, SHOAL_BOOKMARK_CHECK, token);
+    }
+    if (pass->sync->is_copy) {
+        TRY(use_bookmark(pass, SHOAL_BOOKMARK_CHECK, token));
+        *token = (struct shoal_bookmark_token){0};
+    }
+    return use_bookmark(pass, SHOAL_BOOKMARK_MOVE, token);
 }
 
 static int advance_cursor(struct two_way_pass *pass, struct shoal_cursor *cursor) {
@@ -139,6 +150,9 @@ int evidence_check(struct two_way_pass *pass, uint64_t connections) {
     TRY(advance_cursor(pass, &e.cursor));
     TRY(read_losses(pass, &e));
     store(&sync->base, &e);
+    if (sync->is_copy) {
+        home_adopt_copy(sync);
+    }
     pass->generation = sync->generation;
     if (shoal_connections(pass->up.target_side.shoal) != connections) {
         cli_error("sync: the connection was lost during the listing of %s; retry", pass->up.to);

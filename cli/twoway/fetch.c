@@ -14,6 +14,8 @@
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
+#define SPACE_CHECK_BYTES ((uint64_t)1 << 20)
+
 struct file_fetch {
     struct two_way_pass *pass;
     struct pool_worker *worker;
@@ -31,6 +33,10 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_fetch *f = ctx;
     if (size > f->stored->size - f->size) {
         return item_fail(f->item, ESTALE);
+    }
+    /* Other programs and passes may take the space that was planned for this file. */
+    if ((f->size + size) / SPACE_CHECK_BYTES > f->size / SPACE_CHECK_BYTES && space_is_exhausted(f->pass->sync)) {
+        return item_fail(f->item, ENOSPC);
     }
     if (f->temp.fd < 0) {
         memcpy(f->worker->block + f->size, bytes, size);
@@ -183,8 +189,8 @@ static int fetch_file(struct two_way_pass *pass, struct pool_worker *worker, str
         exit_code = S_ISLNK(f.stored->metadata.mode) ? write_link(&f) : reuse_or_download(&f);
     }
     sys_close(f.parent);
+    item->received_bytes = f.size;
     if (item->state != ITEM_OPEN) {
-        item->is_obstructed |= item->error == ENOSPC;
         (void)unlinkat(pass->sync->swap, f.slot, 0);
     } else if (exit_code != CLI_DONE) {
         item->state = ITEM_FAILED;
@@ -196,24 +202,20 @@ static int fetch_file(struct two_way_pass *pass, struct pool_worker *worker, str
 }
 
 static bool is_download(struct merge_item *item) {
-    const bool fetches = item->step == STEP_FETCH || item->step == STEP_FETCH_ASIDE;
-    return merge_is_due(item, false) && fetches && !item_entry(item)->is_directory;
+    return merge_is_due(item, false) && step_downloads(item->step) && !item_entry(item)->is_directory;
 }
 
 int fetch_files(struct two_way_pass *pass) {
     struct transfer *down = &pass->down;
-    uint64_t size = 0;
     plan_free_actions(&down->plan);
     EACH_ITEM(item, pass) {
         if (is_download(item)) {
             plan_add_action(&down->plan, ACTION_TRANSFER, item->entry[SIDE_STORED]);
-            size += item->entry[SIDE_STORED]->size;
         }
     }
     if (down->plan.count == 0) {
         return CLI_DONE;
     }
-    trash_make_space(pass->sync, size);
     reuse_index_init(&pass->reusable, down, true);
     const int exit_code = pass_run_workers(pass, is_download, fetch_file);
     reuse_index_release(&pass->reusable);

@@ -41,6 +41,7 @@ static int fail(const struct two_way *sync, const char *name) {
 static void put_head(struct two_way *sync) {
     const char *folder = sync->params.folder->root;
     uint8_t identity[sizeof(uint64_t)];
+    sync->is_copy = false;
     put_u64(identity, sync->identity);
     base_put(&sync->base, BASE_FOLDER, 0, folder, strlen(folder) + 1);
     base_put(&sync->base, BASE_IDENTITY, 0, identity, sizeof(identity));
@@ -56,25 +57,30 @@ void home_doubt(struct two_way *sync, const char *cause) {
     put_head(sync);
 }
 
+void home_adopt_copy(struct two_way *sync) {
+    put_head(sync);
+}
+
 /* It shows whether another process has written the base since the last pass. Returns 0 with errno set. */
 static uint64_t stamp_of_base(const struct two_way *sync) {
     struct stat st;
     if (fstatat(sync->home, HOME_BASE, &st, 0) != 0) {
         return 0;
     }
-    return stamp_of_local(&sync->volume, st.st_ino, (uint64_t)st.st_size, metadata_time_of(&st.st_mtim),
-                          metadata_time_of(&st.st_ctim));
+    return read_stamp(&sync->volume, &st);
 }
 
 int home_save(struct two_way *sync) {
     if (is_dry(sync) || sync->base.changes.size == 0) {
         return CLI_DONE;
     }
-    if (!base_file_write(sync->home, HOME_BASE, &sync->base)) {
+    while (!base_file_write(sync->home, HOME_BASE, &sync->base)) {
+        const int error = errno;
         sync->base.is_corrupt = true; /* The file may have a part of the changes, so the next attempt replaces it. */
-        (void)fail(sync, TWO_WAY_HOME "/" HOME_BASE);
-        trash_expire(sync, 0); /* The disk may be full. */
-        return CLI_FAILED;
+        if (!space_free_for_base(sync, error)) {
+            errno = error;
+            return fail(sync, TWO_WAY_HOME "/" HOME_BASE);
+        }
     }
     sync->has_base = true;
     sync->base_stamp = stamp_of_base(sync);
@@ -109,14 +115,19 @@ static int check_head(struct two_way *sync) {
     if (!folder) {
         home_doubt(sync, "the record of earlier runs is corrupt");
     } else if (get_u64(identity) != sync->identity) {
-        home_doubt(sync, "the directory is a copy, or has been restored");
+        cli_warning("%s is a copy, or has been restored, so the files that it lacks are fetched, and not deleted",
+                    root_of(sync));
+        sync->is_copy = true;
+        unseen_mark_copy(&sync->base);
     }
+    unseen_mark_excluded(&sync->base, &sync->params.options->filter);
     return CLI_DONE;
 }
 
 static int load_base(struct two_way *sync) {
     base_release(&sync->base);
     sync->base_stamp = 0;
+    sync->is_copy = false;
     sync->generation++;
     if (!base_file_read(sync->home, HOME_BASE, &sync->base) && errno != 0) {
         return fail(sync, TWO_WAY_HOME "/" HOME_BASE);
@@ -232,7 +243,8 @@ static int open_home(struct two_way *sync) {
         return CLI_DONE;
     }
     TRY(open_swap(sync));
-    return local_recover(sync);
+    TRY(local_recover(sync));
+    return home_save(sync); /* The marks of a new filter must last, even if the swarm is unreachable. */
 }
 
 /* A failed step may have left a slot. Its recovery needs the intent, which this pass would settle. */

@@ -32,6 +32,7 @@ struct two_way {
     unsigned users;
     int root, home, swap;
     bool has_base;
+    bool is_copy;                  /* the base is from another home, and so is its bookmark */
     uint64_t identity, base_stamp; /* of the home; of the file from which `base` is */
     struct sync_base base;
     struct volume volume;
@@ -40,9 +41,11 @@ struct two_way {
     struct loss_memory memory[SIDES];
     struct two_way_pass *large[LARGE_PASSES_MAX];
     struct key_set failed_large;
-    uint64_t retry_ms, backoff_ms; /* of those */
-    struct two_way_counts counts;  /* of a single run */
-    struct shoal *spare;           /* the handle of the last pass, or NULL; no large pass uses it */
+    struct key_set unfitting_large; /* those of them that lack space */
+    uint64_t retry_ms, backoff_ms;  /* of those */
+    uint64_t unthinned_bytes;       /* in the trash */
+    struct two_way_counts counts;   /* of a single run */
+    struct shoal *spare;            /* the handle of the last pass, or NULL; no large pass uses it */
     uint64_t spare_until_ms;
     struct json_writer json;
 };
@@ -74,6 +77,7 @@ int home_create(struct two_way *sync, const struct tree_entries *local);
 int home_save(struct two_way *sync);
 void home_leave(struct two_way *sync);
 void home_doubt(struct two_way *sync, const char *cause);
+void home_adopt_copy(struct two_way *sync); /* once it has a bookmark of its own */
 int home_lock_watcher(struct two_way *sync);
 
 /* evidence.c. `connections` is shoal_connections from before the listing or the puts. */
@@ -86,6 +90,7 @@ bool pass_is_claimed(const struct two_way *sync, uint64_t key); /* by a pass of 
 int pass_begin(struct two_way_pass *pass);
 int pass_run_batches(struct two_way_pass *pass);
 int pass_run_deletions(struct two_way_pass *pass);
+void pass_tidy(struct two_way_pass *pass);   /* the trash and the spare space, after its last step */
 void pass_shrink(struct two_way_pass *pass); /* to the items that its claimed files need */
 /* Leaves its handle to the next pass. */
 void pass_keep_handle(struct two_way_pass *pass);
@@ -100,6 +105,7 @@ int item_fail(struct merge_item *item, int error);
 int read_listings(struct two_way_pass *pass);
 int read_contents(struct two_way_pass *pass);
 int read_flush_directories(struct two_way_pass *pass);
+uint64_t read_stamp(const struct volume *volume, const struct stat *st);
 bool read_is_as_listed(const struct two_way_pass *pass, const struct merge_item *item, const struct stat *st);
 bool read_is_young(const struct volume *volume, uint64_t time_ns);
 
@@ -109,6 +115,7 @@ void local_name_slot(const struct merge_item *item, char out[SLOT_NAME_SIZE]);
 bool local_check(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name);
 void local_install(const struct two_way_pass *pass, struct merge_item *item, const char *slot);
 void local_apply(const struct two_way_pass *pass, struct merge_item *item); /* any step that needs no download */
+arrival_test local_has_arrived;                                             /* takes the sync */
 int local_recover(struct two_way *sync);
 /* As renameat, but it fails with EEXIST instead of replacing a file. Returns false with errno set. */
 bool local_rename_new(int from_directory, const char *from, int to_directory, const char *to);
@@ -122,8 +129,22 @@ int store_remove(struct two_way_pass *pass);
 
 /* trash.c. The first returns false with errno set. */
 bool trash_take(const struct two_way *sync, const char *slot, const char *path);
-void trash_expire(const struct two_way *sync, uint64_t needed_bytes);
-void trash_make_space(const struct two_way *sync, uint64_t needed_bytes);
+void trash_expire(const struct two_way *sync);
+void trash_thin(const struct two_way *sync);
+/* These take the oldest files, until they have that many bytes. They return the bytes that they have found or freed. */
+uint64_t trash_measure(const struct two_way *sync, uint64_t bytes);
+uint64_t trash_shrink(const struct two_way *sync, uint64_t bytes);
+
+/* space.c */
+bool space_is_error(int error);
+void space_prepare(struct two_way_pass *pass); /* before the first step of a whole pass */
+void space_keep_spare(const struct two_way *sync);
+void space_relax(const struct two_way *sync); /* after a whole pass in which all files have fitted */
+/* Takes the errno of a failed write. Returns whether another attempt may succeed. */
+bool space_free_for_base(const struct two_way *sync, int error);
+void space_plan(struct two_way_pass *pass); /* frees the space for the due steps, and fails those that do not fit */
+bool space_is_exhausted(const struct two_way *sync); /* a running download must end */
+void space_review(struct two_way_pass *pass);        /* after those steps */
 
 /* report.c */
 void report_step(struct two_way_pass *pass, const struct merge_item *item); /* once it is done */

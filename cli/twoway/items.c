@@ -251,6 +251,7 @@ void merge_begin(struct merge *m, struct tree_entries *listings[SIDES], struct t
             judge_item(m, item, filter);
         }
     }
+    unseen_mark_hidden(m->base, listings[SIDE_LOCAL]);
     forget_absent((struct forgetting){.base = m->base, .listings = listings, .scope = scope});
 }
 
@@ -351,6 +352,11 @@ static uint64_t size_of(const struct merge_item *item, enum side side) {
     return item->entry[side] ? item->entry[side]->size : 0;
 }
 
+/* The plan of a file needs the directories above it, and its conflict copies. */
+static bool may_wait_for_later_batch(const struct merge_item *item) {
+    return !item_entry(item)->is_directory && !conflict_is_name(sys_base_name(item_entry(item)->path));
+}
+
 bool merge_admit(struct merge *m, struct batch_limits limits) {
     uint64_t files = 0, bytes = 0;
     bool has_more = false;
@@ -360,7 +366,7 @@ bool merge_admit(struct merge *m, struct batch_limits limits) {
         }
         const uint64_t size = MAX(size_of(item, SIDE_LOCAL), size_of(item, SIDE_STORED));
         const bool is_full = files >= limits.files || bytes >= limits.bytes;
-        if (is_full && !item_entry(item)->is_directory) {
+        if (is_full && may_wait_for_later_batch(item)) {
             has_more = true;
         } else if (!find_needs(m, item)) {
             item->state = ITEM_OPEN;

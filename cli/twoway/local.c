@@ -1,7 +1,7 @@
 /* The steps that change the directory. No file is overwritten or removed in place. It first moves to HOME_SWAP, where
  * no user can write it by its name, and is inspected there:
  *
- *   new file ──▶ slot ◀── exchange ──▶ path          slot ──as listed──▶ trash
+ *   new file ──▶ slot ◀── exchange ──▶ path          slot ──as listed──▶ trash, unless it has moved
  *                                                         └──edited───▶ a conflict name beside its path */
 #include <errno.h>
 #include <inttypes.h>
@@ -17,11 +17,13 @@
 #include "cli/tree/scan.h"
 #include "cli/twoway/internal.h"
 #include "crypto/check.h"
+#include "node/base/time_units.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define NAME_ATTEMPTS 100
 #define STORED_NAME_SIZE (2 * PATH_MAX)
+#define ARRIVAL_MS 3600000 /* The two halves of a move may come in different passes. */
 #define UNKNOWN_PATH "recovered"
 
 bool local_rename_new(int from_directory, const char *from, int to_directory, const char *to) {
@@ -57,12 +59,21 @@ static bool is_free_in_folder(struct shoal *shoal, const char *stored) {
     return status != 0 && !shoal_status_is_transient(status);
 }
 
+static bool take_conflict_name(const struct two_way *sync, int from_directory, const char *from, int parent,
+                               const char *path, const char *name) {
+    if (!local_rename_new(from_directory, from, parent, name)) {
+        return false;
+    }
+    cli_warning("%s/%s was changed in two places; one version is now %s", sync->params.directory->root, path, name);
+    return true;
+}
+
 /* Moves a file beside `path`, whose directory is `parent`. `shoal` is NULL for a local edit that is not stored yet.
  * Returns false with errno set. */
 static bool set_aside(const struct two_way *sync, struct shoal *shoal, int from_directory, const char *from, int parent,
                       const char *path, const struct digest *digest) {
     struct conflict_naming naming = {sync->host, *digest, 0, sync->volume.name_max ? sync->volume.name_max : NAME_MAX};
-    const char *own = sys_base_name(path), *root = sync->params.directory->root;
+    const char *own = sys_base_name(path);
     char name[NAME_MAX + 1], stored[STORED_NAME_SIZE];
     for (errno = EEXIST; errno == EEXIST && naming.attempt < NAME_ATTEMPTS; naming.attempt++) {
         conflict_name(own, &naming, name);
@@ -72,8 +83,7 @@ static bool set_aside(const struct two_way *sync, struct shoal *shoal, int from_
             conflict_name(own, &naming, name);
             name_beside(sync, path, name, stored);
         }
-        if (is_free_in_folder(shoal, stored) && local_rename_new(from_directory, from, parent, name)) {
-            cli_warning("%s/%s was changed in two places; one version is now %s", root, path, name);
+        if (is_free_in_folder(shoal, stored) && take_conflict_name(sync, from_directory, from, parent, path, name)) {
             return true;
         }
     }
@@ -89,6 +99,10 @@ static bool resolve_conflict(const struct two_way_pass *pass, const struct merge
     if (stored && shoal_finish(shoal_stat(shoal, stored->name, NULL)) == SHOAL_ERR_NOT_FOUND) {
         errno = ESTALE;
         return false;
+    }
+    const char *copy = merge_find_stored_copy(&pass->merge, item);
+    if (copy && take_conflict_name(pass->sync, from_directory, from, parent, file->path, copy)) {
+        return true;
     }
     return set_aside(pass->sync, shoal, from_directory, from, parent, file->path, &file->digest);
 }
@@ -185,7 +199,7 @@ static bool has_exact_name(int directory, const char *name) {
 static void fail_to_create(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name,
                            int error) {
     (void)item_fail(item, error);
-    item->is_obstructed = error == EEXIST || error == ENOSPC;
+    item->is_obstructed = error == EEXIST;
     if (error == EEXIST && (pass->merge.volume.limits & VOLUME_MERGES_NAMES) && !has_exact_name(parent, name)) {
         item->state = ITEM_FAILED;
         item->cause = "this disk takes another spelling for the same name: rename one of the two on another machine";
@@ -211,6 +225,23 @@ bool local_check(const struct two_way_pass *pass, struct merge_item *item, int p
     return item->state == ITEM_OPEN;
 }
 
+bool local_has_arrived(void *ctx, const char *path, const struct agreed_row *row) {
+    const struct two_way *sync = ctx;
+    struct stat st;
+    if (fstatat(sync->root, path, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return false;
+    }
+    const bool is_recent = metadata_time_of(&st.st_ctim) / NS_PER_MS + ARRIVAL_MS > sys_wall_ms();
+    return is_recent && read_stamp(&sync->volume, &st) == row->stamp[SIDE_LOCAL];
+}
+
+static bool discard(const struct two_way *sync, const struct merge_item *item, const char *slot) {
+    if (item->is_moved) {
+        return unlinkat(sync->swap, slot, 0) == 0;
+    }
+    return trash_take(sync, slot, item_entry(item)->path);
+}
+
 /* A rename changes the ctime. local_check has just compared that. */
 static void retire(const struct two_way_pass *pass, struct merge_item *item, const char *slot) {
     const struct tree_entry *local = item->entry[SIDE_LOCAL];
@@ -222,7 +253,7 @@ static void retire(const struct two_way_pass *pass, struct merge_item *item, con
     const bool is_same_inode = st.st_ino == local->inode || pass->merge.volume.basis != VOLUME_NATIVE;
     const bool is_as_listed = is_same_inode && !S_ISDIR(st.st_mode) && (uint64_t)st.st_size == local->size &&
                               metadata_time_of(&st.st_mtim) == local->metadata.mtime_ns;
-    if (!(is_as_listed ? trash_take(pass->sync, slot, local->path) : bring_back(pass->sync, slot, local->path))) {
+    if (!(is_as_listed ? discard(pass->sync, item, slot) : bring_back(pass->sync, slot, local->path))) {
         (void)item_fail(item, errno);
     }
     item->must_repeat |= !is_as_listed;
@@ -265,8 +296,7 @@ static void stamp_download(const struct two_way_pass *pass, struct merge_item *i
     const bool is_as_written = is_same_inode && st.st_size == written->st_size && st.st_mode == written->st_mode &&
                                metadata_time_of(&st.st_mtim) == item->local_time_ns;
     if (is_as_written && !read_is_young(volume, item->local_time_ns)) {
-        item->stamp[SIDE_LOCAL] =
-            stamp_of_local(volume, st.st_ino, (uint64_t)st.st_size, item->local_time_ns, metadata_time_of(&st.st_ctim));
+        item->stamp[SIDE_LOCAL] = read_stamp(volume, &st);
     }
 }
 

@@ -74,6 +74,48 @@ static enum merge_step step_for_metadata(const struct merge *m, const struct mer
     return STEP_RECORD;
 }
 
+/* ---- conflict copies --------------------------------------------------------------------------------------------- */
+
+typedef bool copy_test(const struct merge_item *copy, const struct tree_entry *file);
+
+/* The conflict copies of a file are among the neighbours whose paths begin with its stem. */
+static const struct merge_item *find_copy(const struct merge *m, const struct merge_item *item, copy_test *accepts) {
+    const struct tree_entry *file = item_entry(item);
+    const char *name = sys_base_name(file->path);
+    const size_t size = (size_t)(name - file->path) + conflict_stem_size(name);
+    const struct merge_item *other = item;
+    while (other > merge_first(m) && strncmp(item_entry(other - 1)->path, file->path, size) == 0) {
+        other--;
+    }
+    for (; other != merge_end(m) && strncmp(item_entry(other)->path, file->path, size) == 0; other++) {
+        const bool is_beside = other != item && other->parent == item->parent && !item_entry(other)->is_directory;
+        if (is_beside && conflict_is_name_for(sys_base_name(item_entry(other)->path), name, &file->digest) &&
+            accepts(other, file)) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+/* The listed digest may not be that of the content. If the copy differs, the next pass finds that conflict. */
+static bool is_to_be_fetched(const struct merge_item *copy, const struct tree_entry *file) {
+    return copy->step == STEP_FETCH && !copy->entry[SIDE_LOCAL] && copy->entry[SIDE_STORED]->size == file->size;
+}
+
+const char *merge_find_stored_copy(const struct merge *m, const struct merge_item *item) {
+    const struct merge_item *copy = find_copy(m, item, is_to_be_fetched);
+    return copy ? sys_base_name(item_entry(copy)->path) : NULL;
+}
+
+static bool keeps_content_here(const struct merge_item *copy, const struct tree_entry *file) {
+    if (copy->step == STEP_FETCH) {
+        return copy->state == ITEM_DONE && matches_content(copy->entry[SIDE_STORED], content_of(file));
+    }
+    const bool stays = copy->step == STEP_RECORD || copy->step == STEP_PUT || copy->step == STEP_ADJUST;
+    const bool is_known = copy->state == ITEM_OPEN || copy->state == ITEM_DONE;
+    return stays && is_known && matches_content(copy->entry[SIDE_LOCAL], content_of(file));
+}
+
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
 /* Only the stamp shows that a target is untouched. Equal content may have been deleted, and then created again. */
@@ -103,6 +145,9 @@ static enum merge_step step_for_file(const struct merge *m, const struct merge_i
     if (local && matches_content(stored, content_of(local))) {
         return step_for_metadata(m, item, row);
     }
+    if (!local && row && row->mark != ROW_UNMARKED) {
+        return STEP_FETCH;
+    }
     if (!has_changed(item, SIDE_STORED, row)) {
         return local ? STEP_PUT : STEP_REMOVE;
     }
@@ -115,14 +160,26 @@ static enum merge_step step_for_file(const struct merge *m, const struct merge_i
     return local ? STEP_PUT : STEP_FETCH;
 }
 
-/* Without its row, a held path is new, and so is copied back. */
+/* Without its row, a held path is new, and so is copied back. The copying of a directory may have damaged a file, and
+ * changed its mode and its time. None of that may replace the stored file. */
 static bool find_row(struct merge *m, const struct merge_item *item, struct agreed_row *out) {
-    const bool has_row = rows_get(m->base, item->key, item_entry(item)->path, out);
-    if (has_row && out->is_held && m->options.restores_held) {
+    const struct tree_entry *local = item->entry[SIDE_LOCAL];
+    if (!rows_get(m->base, item->key, item_entry(item)->path, out)) {
+        return false;
+    }
+    const bool is_copied = out->mark == ROW_COPIED && local;
+    const bool may_be_damaged = is_copied && !local->is_directory && !matches_content(local, *out);
+    if (may_be_damaged || (out->is_held && m->options.restores_held)) {
         base_drop(m->base, BASE_AGREED, item->key);
         return false;
     }
-    return has_row;
+    if (is_copied && item->local_mode != MODE_UNKNOWN && item->local_mode != out->mode) {
+        out->mode = MODE_UNKNOWN;
+    }
+    if (is_copied) {
+        out->time_ns[SIDE_STORED] = 0;
+    }
+    return true;
 }
 
 static void choose_mode(struct merge_item *item, const struct agreed_row *row) {
@@ -143,19 +200,36 @@ static void keep_stamp(struct merge *m, const struct merge_item *item, struct ag
     rows_put(m->base, item_path(item), &row);
 }
 
+static void plan_file(struct merge *m, struct merge_item *item) {
+    struct agreed_row row;
+    settle_intent(m, item);
+    const bool has_row = find_row(m, item, &row);
+    choose_mode(item, has_row ? &row : NULL);
+    item->step = step_for_file(m, item, has_row ? &row : NULL);
+    keep_private(item);
+    if (step_deletes(item->step)) {
+        keep_stamp(m, item, row);
+    }
+}
+
+/* Its listing has shown nothing wrong, but it is unreadable or a secret. */
+static bool has_unknown_content(const struct merge_item *item) {
+    const bool has_ended = item->state == ITEM_FAILED || item->state == ITEM_LEFT_OUT;
+    return has_ended && item->must_read;
+}
+
 void merge_plan_files(struct merge *m) {
-    for (struct merge_item *item = m->items; item < m->items + m->count; item++) {
-        if (item->state != ITEM_OPEN || item_entry(item)->is_directory) {
-            continue;
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        if (item->state == ITEM_OPEN && !item_entry(item)->is_directory) {
+            plan_file(m, item);
+        } else if (has_unknown_content(item)) {
+            rows_mark(m->base, item->key, ROW_UNSEEN);
         }
-        struct agreed_row row;
-        settle_intent(m, item);
-        const bool has_row = find_row(m, item, &row);
-        choose_mode(item, has_row ? &row : NULL);
-        item->step = step_for_file(m, item, has_row ? &row : NULL);
-        keep_private(item);
-        if (step_deletes(item->step)) {
-            keep_stamp(m, item, row);
+    }
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        const bool conflicts = item->state == ITEM_OPEN && item->step == STEP_SET_ASIDE;
+        if (conflicts && find_copy(m, item, keeps_content_here)) {
+            item->step = STEP_FETCH;
         }
     }
 }
@@ -184,7 +258,8 @@ static enum merge_step step_for_directory(const struct merge *m, const struct me
     if (has_both(item)) {
         return item->is_passive ? STEP_NONE : step_for_metadata(m, item, row);
     }
-    const bool is_new = !row && !item->is_passive && !(stored && stored->is_implied);
+    const bool is_known = row && (row->mark == ROW_UNMARKED || !stored);
+    const bool is_new = !is_known && !item->is_passive && !(stored && stored->is_implied);
     if (item->is_needed || is_new) {
         return stored ? STEP_FETCH : STEP_PUT;
     }

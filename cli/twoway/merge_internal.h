@@ -48,6 +48,7 @@ struct merge_item {
     struct merge_item *parent;
     uint64_t key, stamp[SIDES];
     uint64_t local_time_ns;    /* this, the stamps and `local_mode` follow the steps */
+    uint64_t received_bytes;   /* of its download */
     const char *cause;         /* of a failure that is still to be printed; or NULL */
     int error;                 /* likewise, as an errno */
     uint16_t local_mode, mode; /* permissions, or MODE_UNKNOWN; `mode` is what both sides will have */
@@ -57,8 +58,10 @@ struct merge_item {
     bool must_read;     /* the local file, for its digest */
     bool must_resolve;  /* the stored digest, which may not be that of the content */
     bool must_describe; /* the stored mode may hide an ACL */
-    bool is_obstructed; /* its step waits until a name is free */
-    bool is_in_the_way; /* it has such a name */
+    bool is_obstructed; /* its step waits until a name or space is free */
+    bool is_in_the_way; /* it has a name that another item needs */
+    bool lacks_space;   /* it has failed for that reason */
+    bool is_moved;      /* it is to be trashed, but the directory has it under a new path */
     bool has_touched;   /* its local step may have had an effect */
     bool must_flush;    /* a local directory */
     bool must_repeat;   /* it is done, but needs a further pass */
@@ -106,12 +109,22 @@ static inline struct merge_item *merge_end(const struct merge *m) {
     return m->items ? m->items + m->count : NULL;
 }
 
+static inline void item_lacks_space(struct merge_item *item, int error) {
+    item->state = ITEM_FAILED;
+    item->error = error;
+    item->lacks_space = item->is_obstructed = true;
+}
+
 static inline bool step_deletes(enum merge_step step) {
     return step == STEP_REMOVE || step == STEP_TRASH;
 }
 
+static inline bool step_downloads(enum merge_step step) {
+    return step == STEP_FETCH || step == STEP_FETCH_ASIDE;
+}
+
 static inline bool step_copies(enum merge_step step) {
-    return step == STEP_PUT || step == STEP_FETCH || step == STEP_FETCH_ASIDE;
+    return step == STEP_PUT || step_downloads(step);
 }
 
 static inline enum side step_target(enum merge_step step) {
@@ -138,6 +151,12 @@ bool merge_is_quiet(const struct merge *m); /* both sides are as the base has th
 /* Opens a batch of items. Returns whether another call would open more. */
 bool merge_admit(struct merge *m, struct batch_limits limits);
 
+/* ---- unseen.c ---- */
+
+void unseen_mark_copy(struct sync_base *base);
+void unseen_mark_excluded(struct sync_base *base, struct filter *filter);
+void unseen_mark_hidden(struct sync_base *base, const struct tree_entries *local);
+
 /* ---- merge.c ---- */
 
 uint16_t merge_stored_mode(const struct merge_item *item);
@@ -145,6 +164,8 @@ uint16_t merge_stored_mode(const struct merge_item *item);
 void merge_plan_files(struct merge *m);
 /* Follows the files' steps, and finds the steps that must wait for a free name. */
 void merge_plan_directories(struct merge *m);
+/* Returns the name of a stored conflict copy that seems to have this file's content, and is not local yet; or NULL. */
+const char *merge_find_stored_copy(const struct merge *m, const struct merge_item *item);
 /* Whether the step can run now. Call it in the order of the items. */
 bool merge_is_due(struct merge_item *item, bool deletes);
 void merge_write_intents(struct merge *m, bool deletes);
@@ -157,6 +178,28 @@ bool merge_record(struct merge *m, bool has_bookmark);
 /* Holds the deletions that look like an accident, and delays those whose content has not reached its new path.
  * `busy_sizes` are those of the files that other passes are copying. */
 void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_set *busy_sizes, uint64_t now_ms);
+
+/* Returns whether the local file of this row is as the row has it, and has just arrived. */
+typedef bool arrival_test(void *ctx, const char *path, const struct agreed_row *row);
+/* Follows merge_judge, and leaves `is_moved` only to the files whose new path passes the test. */
+void merge_confirm_moves(struct merge *m, arrival_test *has_arrived, void *ctx);
+
+/* ---- fit.c ---- */
+
+struct disk_budget {
+    uint64_t bytes; /* that are free, or can be freed */
+    uint64_t reserve_bytes, block_bytes;
+    int error; /* the errno of a file that does not fit */
+};
+
+uint64_t merge_needed_bytes(struct merge *m, uint64_t block_bytes); /* for all local copies that are due */
+/* Fails those that do not fit. Returns the bytes of the others. */
+uint64_t merge_fit(struct merge *m, struct disk_budget budget);
+
+/* ---- surplus.c ---- */
+
+/* Takes a listing of the trash, whose paths are TIME/PATH. Sets `plan.taken` for the versions that go. */
+void surplus_select(struct tree_entries *trash);
 
 /* ---- conflict_name.c ---- */
 
@@ -172,5 +215,8 @@ struct conflict_naming {
  * Otherwise a file could move between two taken names for ever. */
 void conflict_name(const char *name, const struct conflict_naming *naming, char out[NAME_MAX + 1]);
 bool conflict_is_name(const char *name);
+size_t conflict_stem_size(const char *name); /* of the start that a name shares with its conflict names */
+/* Whether any machine may have given `name` to the file `original` with this content. */
+bool conflict_is_name_for(const char *name, const char *original, const struct digest *digest);
 
 #endif

@@ -21,7 +21,9 @@
  * of a whole listing. */
 #define LISTED_PER_LOOKUP 16
 #define MANY_PATHS_MIN 64
-#define HANDLE_MS 30000 /* A router may forget an older connection without notice. */
+#define THIN_BYTES ((uint64_t)8 << 20) /* Thinning lists the whole trash, so a partial pass waits for this many. */
+#define TRASH_ENTRY_BYTES 8192         /* with its directories */
+#define HANDLE_MS 30000                /* A router may forget an older connection without notice. */
 
 struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks) {
     struct two_way_pass *pass = calloc(1, sizeof(*pass));
@@ -240,7 +242,8 @@ int pass_begin(struct two_way_pass *pass) {
         report_short_retention(pass);
     }
     if (!pass->up.is_partial && !sync->params.options->dry_run) {
-        trash_expire(sync, 0);
+        trash_expire(sync);
+        space_prepare(pass);
     }
     return CLI_DONE;
 }
@@ -296,10 +299,18 @@ static int flush_steps(struct two_way_pass *pass, bool *ret_has_puts) {
     return read_flush_directories(pass);
 }
 
+static bool has_trashed_file(const struct merge_item *item) {
+    const struct tree_entry *local = item->entry[SIDE_LOCAL];
+    return item->state == ITEM_APPLIED && item->has_touched && local && !local->is_directory && !item->is_moved;
+}
+
 static void record(struct two_way_pass *pass, bool has_bookmark) {
     EACH_ITEM(item, pass) {
         if (item->state == ITEM_APPLIED) {
             report_step(pass, item);
+        }
+        if (has_trashed_file(item)) {
+            pass->sync->unthinned_bytes += item->entry[SIDE_LOCAL]->size + TRASH_ENTRY_BYTES;
         }
     }
     pass->must_repeat |= merge_record(&pass->merge, has_bookmark);
@@ -307,6 +318,7 @@ static void record(struct two_way_pass *pass, bool has_bookmark) {
 
 static int run_steps(struct two_way_pass *pass, bool deletes) {
     bool has_puts = false;
+    space_plan(pass);
     merge_write_intents(&pass->merge, deletes);
     TRY(home_save(pass->sync));
     const uint64_t connections = shoal_connections(pass->up.target_side.shoal);
@@ -318,6 +330,7 @@ static int run_steps(struct two_way_pass *pass, bool deletes) {
     }
     const int flushed = flush_steps(pass, &has_puts);
     allow_other_passes(pass, false);
+    space_review(pass);
     TRY(flushed);
 
     const bool has_bookmark = has_puts && exit_code == CLI_DONE && evidence_covers_puts(pass, connections);
@@ -375,5 +388,35 @@ int pass_run_deletions(struct two_way_pass *pass) {
     merge_judge(&pass->merge, sync->memory, &busy_sizes, sys_boot_ms());
     key_set_clear(&busy_sizes);
     merge_plan_directories(&pass->merge);
-    return sync->params.options->dry_run ? CLI_DONE : run_steps(pass, true);
+    if (sync->params.options->dry_run) {
+        return CLI_DONE;
+    }
+    merge_confirm_moves(&pass->merge, local_has_arrived, sync);
+    return run_steps(pass, true);
+}
+
+/* ---- the end ----------------------------------------------------------------------------------------------------- */
+
+static bool has_fitted_all(const struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        if (item->lacks_space || item->state == ITEM_NEW || item->state == ITEM_DEFERRED) {
+            return false;
+        }
+    }
+    return !pass->up.is_partial;
+}
+
+void pass_tidy(struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    if (sync->params.options->dry_run || sync->swap < 0) {
+        return;
+    }
+    if (sync->unthinned_bytes > (pass->up.is_partial ? THIN_BYTES : 0)) {
+        trash_thin(sync);
+        sync->unthinned_bytes = 0;
+    }
+    space_keep_spare(sync);
+    if (pass->merge.items && has_fitted_all(pass)) {
+        space_relax(sync);
+    }
 }

@@ -81,9 +81,13 @@ int read_listings(struct two_way_pass *pass) {
 
 /* ---- local files ------------------------------------------------------------------------------------------------- */
 
+uint64_t read_stamp(const struct volume *volume, const struct stat *st) {
+    return stamp_of_local(volume, st->st_ino, (uint64_t)st->st_size, metadata_time_of(&st->st_mtim),
+                          metadata_time_of(&st->st_ctim));
+}
+
 bool read_is_as_listed(const struct two_way_pass *pass, const struct merge_item *item, const struct stat *st) {
-    return item->stamp[SIDE_LOCAL] == stamp_of_local(&pass->merge.volume, st->st_ino, (uint64_t)st->st_size,
-                                                     metadata_time_of(&st->st_mtim), metadata_time_of(&st->st_ctim));
+    return item->stamp[SIDE_LOCAL] == read_stamp(&pass->merge.volume, st);
 }
 
 /* Returns the time for which a further write could get this same time. Some systems round up. */
@@ -148,6 +152,7 @@ static void read_local(const struct two_way_pass *pass, struct merge_item *item)
         (void)item_fail(item, error);
     } else {
         local->has_digest = true;
+        item->must_read = false;
     }
 }
 
@@ -208,7 +213,7 @@ static int read_item(struct two_way_pass *pass, struct pool_worker *worker, stru
     if (item->state == ITEM_OPEN && item->entry[SIDE_STORED]) {
         exit_code = read_stored(pass, worker, item);
     }
-    item->must_read = item->must_resolve = item->must_describe = false;
+    item->must_resolve = item->must_describe = false;
     return exit_code;
 }
 

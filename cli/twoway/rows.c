@@ -1,6 +1,8 @@
 /* Both kinds of row have one layout. The last number is 0 in an agreed row.
  *
- *   flags (1 byte) | mode (2) | digest (32) | size, 2 stamps, 2 times, stamp of the target (8 each) | path | 0 */
+ *   flags (1 byte) | mode (2) | digest (32) | size, 2 stamps, 2 times, stamp of the target (8 each) | path | 0 | mark
+ *
+ * Only a marked row has the last byte. Release 0.8.0 ignores such a row, so it deletes nothing on its evidence. */
 #include <string.h>
 
 #include "cli/twoway/rows_internal.h"
@@ -26,10 +28,15 @@ uint64_t rows_key(struct row_path path) {
 }
 
 static bool decode(const uint8_t *bytes, size_t size, struct decoded_row *out) {
-    if (!bytes || size <= PATH_AT + 1 || size > PATH_AT + PATH_SIZE) {
+    if (!bytes || size == 0 || bytes[size - 1] > ROW_COPIED) {
         return false;
     }
-    if (memchr(bytes + PATH_AT, '\0', size - PATH_AT) != bytes + size - 1) {
+    const enum row_mark mark = bytes[size - 1];
+    const size_t end = size - (mark != ROW_UNMARKED);
+    if (end <= PATH_AT + 1 || end > PATH_AT + PATH_SIZE) {
+        return false;
+    }
+    if (memchr(bytes + PATH_AT, '\0', end - PATH_AT) != bytes + end - 1) {
         return false;
     }
     uint64_t numbers[NUMBERS];
@@ -42,6 +49,7 @@ static bool decode(const uint8_t *bytes, size_t size, struct decoded_row *out) {
                                       .stamp = numbers[5],
                                       .result = {.is_link = bytes[0] & IS_LINK,
                                                  .is_held = bytes[0] & IS_HELD,
+                                                 .mark = mark,
                                                  .mode = get_u16(bytes + MODE_AT),
                                                  .size = numbers[0],
                                                  .stamp = {numbers[1], numbers[2]},
@@ -55,7 +63,7 @@ static void put(struct sync_base *base, enum base_kind kind, struct row_path pat
     const uint64_t numbers[NUMBERS] = {row->size,       row->stamp[0],   row->stamp[1],
                                        row->time_ns[0], row->time_ns[1], intent->stamp};
     const size_t path_size = strlen(path.path) + 1;
-    uint8_t bytes[PATH_AT + PATH_SIZE];
+    uint8_t bytes[PATH_AT + PATH_SIZE + 1];
     CHECK(path_size > 1 && path_size <= PATH_SIZE);
     bytes[0] = (uint8_t)(path.is_directory * IS_DIRECTORY | row->is_link * IS_LINK | row->is_held * IS_HELD |
                          intent->deletes * DELETES | (intent->target == SIDE_STORED) * TARGETS_STORED);
@@ -65,7 +73,8 @@ static void put(struct sync_base *base, enum base_kind kind, struct row_path pat
         put_u64(bytes + NUMBERS_AT + i * sizeof(uint64_t), numbers[i]);
     }
     memcpy(bytes + PATH_AT, path.path, path_size);
-    base_put(base, kind, rows_key(path), bytes, PATH_AT + path_size);
+    bytes[PATH_AT + path_size] = row->mark;
+    base_put(base, kind, rows_key(path), bytes, PATH_AT + path_size + (row->mark != ROW_UNMARKED));
 }
 
 static bool find(const struct sync_base *base, enum base_kind kind, uint64_t key, struct decoded_row *out) {
@@ -103,6 +112,21 @@ void rows_put(struct sync_base *base, struct row_path path, const struct agreed_
 
 void rows_put_intent(struct sync_base *base, struct row_path path, const struct intent_row *intent) {
     put(base, BASE_INTENT, path, intent);
+}
+
+/* In a copy, the stamp may be that of a file that was not copied whole. */
+void rows_mark(struct sync_base *base, uint64_t key, enum row_mark mark) {
+    for (enum base_kind kind = BASE_AGREED; kind <= BASE_INTENT; kind++) {
+        struct decoded_row found;
+        if (!find(base, kind, key, &found) || rows_key(found.path) != key || found.intent.result.mark > mark) {
+            continue;
+        }
+        found.intent.result.mark = mark;
+        if (mark == ROW_COPIED) {
+            found.intent.result.stamp[SIDE_LOCAL] = 0;
+        }
+        put(base, kind, found.path, &found.intent);
+    }
 }
 
 bool rows_decode(const uint8_t *bytes, size_t size, struct row_path *ret_path, struct agreed_row *ret_row) {

@@ -13,10 +13,18 @@ static inline enum side other_side(enum side side) {
 
 #define MODE_UNKNOWN UINT16_MAX
 
+/* What a row cannot prove. Each mark includes the one before it. */
+enum __attribute__((packed)) row_mark {
+    ROW_UNMARKED,
+    ROW_UNSEEN, /* The path has been unknown, so a missing local file may not have been deleted. */
+    ROW_COPIED  /* The row is from another directory, so a local file that differs may be older or incomplete. */
+};
+
 /* The last state on which both sides have agreed. Of a directory, only the mode counts. */
 struct agreed_row {
     bool is_link;
-    bool is_held;  /* one side lacks it, but its deletion is held back */
+    bool is_held; /* one side lacks it, but its deletion is held back */
+    enum row_mark mark;
     uint16_t mode; /* permissions, or MODE_UNKNOWN */
     uint64_t size;
     struct digest digest;
@@ -43,10 +51,11 @@ bool rows_get(const struct sync_base *base, uint64_t key, const char *path, stru
 bool rows_get_intent(const struct sync_base *base, uint64_t key, const char *path, struct intent_row *out);
 void rows_put(struct sync_base *base, struct row_path path, const struct agreed_row *row);
 void rows_put_intent(struct sync_base *base, struct row_path path, const struct intent_row *intent);
+void rows_mark(struct sync_base *base, uint64_t key, enum row_mark mark); /* the row and the intent, if they exist */
 /* Returns the path of a key's intent, or NULL. It is valid until that row changes. */
 const char *rows_path_of_intent(const struct sync_base *base, uint64_t key);
 
-/* Visits the well-formed rows of BASE_AGREED or BASE_INTENT. The visitor may drop the row that it gets. */
+/* Visits the well-formed rows of BASE_AGREED or BASE_INTENT. The visitor may drop or mark the row that it gets. */
 typedef void rows_visitor(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row);
 void rows_each(struct sync_base *base, enum base_kind kind, rows_visitor *visit, void *ctx);
 /* Returns false if the value is malformed. The path points into it. */

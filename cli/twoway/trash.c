@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -12,8 +11,7 @@
 #include "node/system/system.h"
 
 #define KEEP_MS ((uint64_t)7 * 24 * 3600000)
-#define RESERVE_MAX ((uint64_t)1 << 30)
-#define RESERVE_SHARE 50 /* of a small disk */
+#define STAT_BLOCK_SIZE 512
 #define TIME_NAME_SIZE 32
 #define ATTEMPTS_MAX 1000
 
@@ -47,7 +45,7 @@ bool trash_take(const struct two_way *sync, const char *slot, const char *path) 
         if (move_below(sync->home, target, sync->swap, slot)) {
             return true;
         }
-        if (errno == ENOSPC || errno == EDQUOT) {
+        if (space_is_error(errno)) {
             return unlinkat(sync->swap, slot, 0) == 0;
         }
         if (errno != EEXIST && errno != ENOTDIR && errno != ELOOP) {
@@ -62,53 +60,97 @@ static bool is_real_name(const char *name) {
     return name[0] != '\0' && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
 }
 
-/* What cannot be removed stays for the next attempt. */
-static void remove_tree(int parent, const char *name) {
+/* ---- the oldest files -------------------------------------------------------------------------------------------- */
+
+/* Returns the bytes that the removal of a tree frees. A file that cannot be removed stays for the next attempt. */
+static uint64_t visit_tree(int parent, const char *name, bool removes) {
     struct tree_entries names = {0};
-    const int directory = safe_open(parent, name, O_RDONLY | O_DIRECTORY);
+    struct stat st;
+    uint64_t bytes = 0;
+    if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return 0;
+    }
+    const int directory = S_ISDIR(st.st_mode) ? safe_open(parent, name, O_RDONLY | O_DIRECTORY) : -1;
     (void)scan_names(directory, &names);
     for (size_t i = 0; i < names.count; i++) {
         if (is_real_name(names.all[i]->path)) {
-            remove_tree(directory, names.all[i]->path);
+            bytes += visit_tree(directory, names.all[i]->path, removes);
         }
     }
     entries_release(&names);
     sys_close(directory);
-    (void)unlinkat(parent, name, directory >= 0 ? AT_REMOVEDIR : 0);
-}
-
-static bool is_space_low(int directory, uint64_t needed_bytes) {
-    struct statvfs fs;
-    if (fstatvfs(directory, &fs) != 0 || fs.f_blocks == 0) {
-        return false;
+    if (removes && unlinkat(parent, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0) != 0) {
+        return bytes;
     }
-    const uint64_t reserve = MIN((uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE, RESERVE_MAX);
-    return (uint64_t)fs.f_bavail * fs.f_frsize < reserve + needed_bytes;
+    const bool has_other_names = !S_ISDIR(st.st_mode) && st.st_nlink > 1;
+    return has_other_names ? bytes : bytes + (uint64_t)st.st_blocks * STAT_BLOCK_SIZE;
 }
 
-void trash_expire(const struct two_way *sync, uint64_t needed_bytes) {
-    char oldest[TIME_NAME_SIZE];
+/* Visits the directories that are older than `time`, and further ones until it has found `wanted_bytes`. */
+static uint64_t visit_oldest(const struct two_way *sync, const char *time, uint64_t wanted_bytes, bool removes) {
     struct tree_entries names = {0};
+    uint64_t bytes = 0;
     const int trash = safe_open(sync->home, HOME_TRASH, O_RDONLY | O_DIRECTORY);
-    name_of_time(saturating_sub(sys_wall_ms(), KEEP_MS), oldest);
     (void)scan_names(trash, &names);
     for (size_t i = 0; i < names.count; i++) {
         const char *name = names.all[i]->path;
-        if (!is_real_name(name)) {
-            continue;
+        if (is_real_name(name) && (strcmp(name, time) < 0 || bytes < wanted_bytes)) {
+            bytes += visit_tree(trash, name, removes);
         }
-        if (strcmp(name, oldest) >= 0 && !is_space_low(trash, needed_bytes)) {
-            break;
-        }
-        remove_tree(trash, name);
     }
     entries_release(&names);
     sys_close(trash);
+    return bytes;
+}
+
+void trash_expire(const struct two_way *sync) {
+    char oldest[TIME_NAME_SIZE];
+    name_of_time(saturating_sub(sys_wall_ms(), KEEP_MS), oldest);
+    (void)visit_oldest(sync, oldest, 0, true);
+}
+
+uint64_t trash_measure(const struct two_way *sync, uint64_t bytes) {
+    return visit_oldest(sync, "", bytes, false);
 }
 
 /* The trash can have thousands of directories, so a download lists them only if it lacks space. */
-void trash_make_space(const struct two_way *sync, uint64_t needed_bytes) {
-    if (is_space_low(sync->home, needed_bytes)) {
-        trash_expire(sync, needed_bytes);
+uint64_t trash_shrink(const struct two_way *sync, uint64_t bytes) {
+    return bytes > 0 ? visit_oldest(sync, "", bytes, true) : 0;
+}
+
+/* ---- many versions of one path ----------------------------------------------------------------------------------- */
+
+/* Also removes the directories that it leaves empty. */
+static void remove_version(int trash, const struct tree_entry *entry) {
+    for (bool is_removed = true; is_removed && entry->parent; entry = entry->parent) {
+        const char *name;
+        const int parent = safe_open_parent(trash, entry->path, &name);
+        is_removed = parent >= 0 && unlinkat(parent, name, entry->is_directory ? AT_REMOVEDIR : 0) == 0;
+        sys_close(parent);
     }
+}
+
+void trash_thin(const struct two_way *sync) {
+    struct tree_entries listing = {0};
+    struct tree_scope scope;
+    const int trash = safe_open(sync->home, HOME_TRASH, O_RDONLY | O_DIRECTORY);
+    if (trash < 0) {
+        return;
+    }
+    scope_init(&scope, NULL, 0);
+    scan_tree(&(const struct scan_params){.root = trash,
+                                          .filter = &(struct filter){0},
+                                          .stored = &(const struct tree_entries){0},
+                                          .one_file_system = true,
+                                          .interrupt_fd = -1},
+              &scope, &listing);
+    surplus_select(&listing);
+    for (size_t i = 0; i < listing.count; i++) {
+        if (listing.all[i]->plan.taken) {
+            remove_version(trash, listing.all[i]);
+        }
+    }
+    entries_release(&listing);
+    scope_release(&scope);
+    sys_close(trash);
 }

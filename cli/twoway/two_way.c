@@ -68,6 +68,7 @@ void two_way_close(struct two_way *sync) {
     shoal_close(sync->spare);
     base_release(&sync->base);
     key_set_clear(&sync->failed_large);
+    key_set_clear(&sync->unfitting_large);
     sys_close(sync->watcher_lock);
     CHECK(pthread_mutex_destroy(&sync->mutex) == 0);
     free(sync);
@@ -80,9 +81,11 @@ static bool is_waiting(const struct merge_item *item) {
     return item->state == ITEM_OPEN && !is_settled;
 }
 
-static bool has_freed_a_name(const struct two_way_pass *pass) {
+/* It has freed a name, or the trash has more space to give. */
+static bool has_made_way(const struct two_way_pass *pass) {
     EACH_ITEM(item, pass) {
-        if (item->state == ITEM_DONE && (step_deletes(item->step) || item->step == STEP_SET_ASIDE)) {
+        const bool replaces = item->step == STEP_FETCH && item->entry[SIDE_LOCAL];
+        if (item->state == ITEM_DONE && (step_deletes(item->step) || item->step == STEP_SET_ASIDE || replaces)) {
             return true;
         }
     }
@@ -90,7 +93,7 @@ static bool has_freed_a_name(const struct two_way_pass *pass) {
 }
 
 static bool may_succeed_next_time(const struct two_way_pass *pass) {
-    const bool has_freed = has_freed_a_name(pass);
+    const bool has_freed = has_made_way(pass);
     EACH_ITEM(item, pass) {
         if (item->state == ITEM_STALE || (has_freed && item->is_obstructed)) {
             return true;
@@ -99,10 +102,41 @@ static bool may_succeed_next_time(const struct two_way_pass *pass) {
     return pass->must_repeat;
 }
 
-static int run_pass(struct two_way_pass *pass) {
+static uint64_t item_fingerprint(const struct merge_item *item) {
+    return item->key ^ item->stamp[SIDE_LOCAL] ^ item->stamp[SIDE_STORED];
+}
+
+static bool needs_large_pass(const struct merge_item *item) {
+    return item->state == ITEM_NEW;
+}
+
+/* This precedes the deletions, because a large file that is still to be tried delays all of its size. */
+static void delay_failed_large_files(const struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    if (sys_boot_ms() >= sync->retry_ms) {
+        key_set_clear(&sync->failed_large);
+        key_set_clear(&sync->unfitting_large);
+    }
+    EACH_ITEM(item, pass) {
+        if (needs_large_pass(item) && key_set_has(&sync->unfitting_large, item_fingerprint(item))) {
+            item_lacks_space(item, 0); /* Its own pass has reported it. */
+        } else if (needs_large_pass(item) && key_set_has(&sync->failed_large, item_fingerprint(item))) {
+            item->state = ITEM_FAILED;
+        }
+    }
+}
+
+static int run_phases(struct two_way_pass *pass) {
     TRY(pass_begin(pass));
     TRY(pass_run_batches(pass));
+    delay_failed_large_files(pass);
     return pass->hooks.postponed ? CLI_DONE : pass_run_deletions(pass);
+}
+
+static int run_pass(struct two_way_pass *pass) {
+    const int exit_code = run_phases(pass);
+    pass_tidy(pass);
+    return exit_code;
 }
 
 static int exit_code_of(const struct two_way_pass *pass, int exit_code) {
@@ -147,14 +181,6 @@ int two_way_run_once(struct two_way *sync) {
 
 /* ---- passes of large files --------------------------------------------------------------------------------------- */
 
-static uint64_t item_fingerprint(const struct merge_item *item) {
-    return item->key ^ item->stamp[SIDE_LOCAL] ^ item->stamp[SIDE_STORED];
-}
-
-static bool needs_large_pass(const struct merge_item *item) {
-    return item->state == ITEM_NEW;
-}
-
 static void note_copies(const struct two_way_pass *pass) {
     EACH_ITEM(item, pass) {
         struct tree_entry *local = item->entry[SIDE_LOCAL];
@@ -172,6 +198,9 @@ static void note_failure(struct two_way *sync, const struct merge_item *item) {
         sync->retry_ms = sys_boot_ms() + sync->backoff_ms;
     }
     key_set_add(&sync->failed_large, item_fingerprint(item));
+    if (item->lacks_space) {
+        key_set_add(&sync->unfitting_large, item_fingerprint(item));
+    }
 }
 
 static void *large_pass_main(void *ctx) {
@@ -179,6 +208,7 @@ static void *large_pass_main(void *ctx) {
     struct two_way *sync = pass->sync;
     CHECK(pthread_mutex_lock(&sync->mutex) == 0);
     (void)pass_run_batches(pass); /* The next pass finds what is left. */
+    pass_tidy(pass);
     report_problems(pass);
     note_copies(pass);
     EACH_ITEM(item, pass) {
@@ -263,22 +293,10 @@ static bool start_large_pass(struct two_way *sync, struct two_way_pass *pass) {
 
 /* ---- a watcher's pass -------------------------------------------------------------------------------------------- */
 
-static void delay_failed_large_files(const struct two_way_pass *pass) {
-    struct two_way *sync = pass->sync;
-    if (sys_boot_ms() >= sync->retry_ms) {
-        key_set_clear(&sync->failed_large);
-    }
-    EACH_ITEM(item, pass) {
-        if (needs_large_pass(item) && key_set_has(&sync->failed_large, item_fingerprint(item))) {
-            item->state = ITEM_FAILED;
-        }
-    }
-}
-
 /* A held or forbidden path needs a user, so it waits for its next change or the rescan. */
 static bool schedule_rest(const struct two_way_pass *pass) {
     const struct tree_pass *hooks = &pass->hooks;
-    const bool has_freed = has_freed_a_name(pass);
+    const bool has_freed = has_made_way(pass);
     bool has_failed = false;
     EACH_ITEM(item, pass) {
         const char *path = item_entry(item)->path;
@@ -342,8 +360,7 @@ static bool is_echo(const struct two_way *sync, const struct tree_path *marked) 
     if (base_has(&sync->base, BASE_INTENT, key) || fstatat(AT_FDCWD, path, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return false;
     }
-    return row.stamp[SIDE_LOCAL] == stamp_of_local(&sync->volume, st.st_ino, (uint64_t)st.st_size,
-                                                   metadata_time_of(&st.st_mtim), metadata_time_of(&st.st_ctim));
+    return row.stamp[SIDE_LOCAL] == read_stamp(&sync->volume, &st);
 }
 
 /* Returns NULL if no path needs a pass. */
@@ -371,7 +388,6 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     int exit_code = run_pass(pass);
     bool has_failed = false, continues = false;
     if (exit_code == CLI_DONE) {
-        delay_failed_large_files(pass);
         report_problems(pass);
         has_failed = schedule_rest(pass);
     } else {

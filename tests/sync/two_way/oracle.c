@@ -13,6 +13,8 @@ struct oracle_counts oracle_counts;
 static const struct shared_setup *setup;
 static bool must_survive[CONTENTS_MAX], was_moved[CONTENTS_MAX];
 static uint64_t last_content;
+static size_t sole_writer;
+static struct model_listing unseen[MODEL_DISKS];
 static bool keeps_content; /* the put that is being reported */
 
 bool is_of_user(const struct model_file *file) {
@@ -21,7 +23,11 @@ bool is_of_user(const struct model_file *file) {
 
 void oracle_reset(const struct shared_setup *new_setup) {
     setup = new_setup;
+    sole_writer = setup->sole_writer;
     last_content = 0;
+    for (size_t machine = 0; machine < MODEL_DISKS; machine++) {
+        unseen[machine].count = 0;
+    }
 }
 
 uint64_t oracle_new_content(void) {
@@ -91,13 +97,57 @@ void oracle_check_nothing_lost(void) {
     }
 }
 
+/* ---- absence is no deletion -------------------------------------------------------------------------------------- */
+
+static struct model_file *find_unseen(size_t machine, const char *path) {
+    for (struct model_file *f = unseen[machine].files; f < unseen[machine].files + unseen[machine].count; f++) {
+        if (strcmp(f->path, path) == 0) {
+            return f;
+        }
+    }
+    return NULL;
+}
+
+void oracle_file_unseen(size_t machine, const char *path) {
+    if (!find_unseen(machine, path)) {
+        CHECK(unseen[machine].count < MODEL_FILES_MAX);
+        memcpy(unseen[machine].files[unseen[machine].count++].path, path, strlen(path) + 1);
+    }
+}
+
+void oracle_file_seen(size_t machine, const char *path) {
+    struct model_file *f = find_unseen(machine, path);
+    if (f) {
+        *f = unseen[machine].files[--unseen[machine].count];
+    }
+}
+
+/* A stored file that gives way to a directory has only moved. */
+static bool is_unseen_loss(const struct model_file *old) {
+    static struct model_listing local;
+    if (world_lacks_disk() || !find_unseen(world_machine(), old->path)) {
+        return false;
+    }
+    world_list(world_machine(), &local);
+    for (const struct model_file *f = local.files; f < local.files + local.count; f++) {
+        if (f->content == old->content && strstr(f->path, ".conflict-")) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void oracle_machine_blinded(size_t machine) {
+    sole_writer = machine == sole_writer ? NO_WRITER : sole_writer;
+}
+
 /* ---- the engine's steps ------------------------------------------------------------------------------------------ */
 
 static bool is_sole_writer(const struct model_side *side) {
     if (side == &folder_side) {
-        return setup->sole_writer == FOLDER;
+        return sole_writer == FOLDER;
     }
-    return setup->sole_writer == world_machine() && !world_lacks_disk();
+    return sole_writer == world_machine() && !world_lacks_disk();
 }
 
 void oracle_bookmark_failed(void) {
@@ -107,16 +157,19 @@ void oracle_bookmark_failed(void) {
 void oracle_write(const struct model_side *side, const struct model_file *file) {
     const bool is_trashed = strstr(file->path, "/trash/") != NULL,
                is_conflict = strstr(file->path, ".conflict-") != NULL;
-    const bool is_from_reader = side == &folder_side && setup->sole_writer != world_machine() && !keeps_content;
+    const bool is_from_reader = side == &folder_side && sole_writer != world_machine() && !keeps_content;
     keeps_content = false;
     if (!is_of_user(file) && !is_trashed) {
         return;
     }
     model_log("%zu writes %s as %" PRIu64 " in the %s", world_machine(), file->path, file->content,
               side == &disk_side ? "disk" : "folder");
+    if (!world_lacks_disk()) {
+        oracle_file_seen(world_machine(), file->path);
+    }
     oracle_counts.writes++;
     oracle_counts.conflicts += side == &folder_side && is_conflict;
-    if (setup->sole_writer != NO_WRITER && (is_conflict || is_from_reader || (is_trashed && is_sole_writer(side)))) {
+    if (sole_writer != NO_WRITER && (is_conflict || is_from_reader || (is_trashed && is_sole_writer(side)))) {
         model_fail("a sole writer gets a conflict or a change: %s", file->path);
     }
     const bool has_modes = side == &folder_side || !setup->disks[world_machine()].is_exfat;
@@ -133,6 +186,9 @@ void oracle_destroy(const struct model_side *side, const struct model_file *old,
     if (!replacement) {
         model_log("%zu removes %s", world_machine(), old->path);
         oracle_counts.writes++;
+    }
+    if (!replacement && is_unseen_loss(old)) {
+        model_fail("%s is removed, although the sync did not see its deletion", old->path);
     }
     if (side == &disk_side || (is_sole_writer(side) && !keeps_content)) {
         model_fail("%s is destroyed without the trash, or against its sole writer", old->path);

@@ -32,6 +32,11 @@ void oracle_user_changed(size_t side, const struct model_listing *before);
 void oracle_user_moved(uint64_t content);
 /* A fault has hit this side. Only the content that has no other copy need not survive. */
 void oracle_side_harmed(size_t side, const struct model_listing *before);
+/* A run of this machine could not see this file. Until the file is visible again, its absence is no deletion. */
+void oracle_file_unseen(size_t machine, const char *path);
+void oracle_file_seen(size_t machine, const char *path);
+/* Some path is hidden from this machine. It may fetch that again, so it no longer counts as a sole writer. */
+void oracle_machine_blinded(size_t machine);
 void oracle_check_nothing_lost(void);
 void oracle_check_converged(void);
 

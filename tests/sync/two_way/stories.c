@@ -4,11 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/tree/entries.h"
+#include "crypto/minmax.h"
 #include "node/base/time_units.h"
 
 #define MACHINE 0
 #define SIZE 8
+#define NOTE_SIZE 512
 #define POWER_SEEDS 4 /* A power cut undoes names only in some. */
+#define PHOTOS 12     /* more than any limit and trash of a seed */
+#define RESERVE_MIN 8192
+#define DAY_NS (86400 * NS_PER_SECOND)
 #define QUIET ((struct run_plot){0})
 
 static struct story {
@@ -48,14 +54,40 @@ static void remove_file(size_t side, const char *path) {
     oracle_user_changed(side, &story.before);
 }
 
-static void expect_stored(const char *path) {
-    world_list(FOLDER, &story.before);
+static bool has_file(size_t side, const char *path) {
+    world_list(side, &story.before);
     for (size_t i = 0; i < story.before.count; i++) {
         if (strcmp(story.before.files[i].path, path) == 0) {
-            return;
+            return true;
         }
     }
-    model_fail("the folder has lost %s", path);
+    return false;
+}
+
+static size_t count_files(size_t side, const char *part) {
+    size_t count = 0;
+    world_list(side, &story.before);
+    for (size_t i = 0; i < story.before.count; i++) {
+        count += strstr(story.before.files[i].path, part) != NULL;
+    }
+    return count;
+}
+
+static void run_later(void) {
+    model_now_ns += NS_PER_SECOND;
+    (void)world_run_story(QUIET);
+}
+
+static void expect(bool holds, const char *otherwise) {
+    if (!holds) {
+        model_fail("%s", otherwise);
+    }
+}
+
+static void expect_stored(const char *path) {
+    if (!has_file(FOLDER, path)) {
+        model_fail("the folder has lost %s", path);
+    }
 }
 
 /* Both sides then have "a" and "d/b". */
@@ -99,7 +131,7 @@ static void rollback_undoes_a_put(void) {
     share_files(MACHINE);
     folder_take_snapshot();
     save(MACHINE, "c");
-    (void)world_run_story((struct run_plot){copy_and_roll_back, copy_swarm});
+    (void)world_run_story((struct run_plot){.before_call = copy_and_roll_back, .before_steps = copy_swarm});
     if (!has_met_fault()) {
         folder_roll_back(false);
     }
@@ -139,7 +171,7 @@ static void edit_precedes_a_killed_put(void) {
     begin("a sole writer edits before a put, and after its kill", 1, MACHINE, false);
     share_files(MACHINE);
     save(MACHINE, "a");
-    (void)world_run_story((struct run_plot){kill_at_fault, edit_once});
+    (void)world_run_story((struct run_plot){.before_call = kill_at_fault, .before_steps = edit_once});
     model_now_ns += NS_PER_SECOND;
     save(MACHINE, "a");
     world_settle();
@@ -253,6 +285,293 @@ static void directory_is_unreadable(void) {
     expect_stored("d/c");
 }
 
+/* ---- hidden paths ---- */
+
+/* Without a hiding, an excluding run finds the swarm unreachable. */
+static void hide_and_delete(enum disk_hiding hiding, const char *path) {
+    const bool was_stored = has_file(FOLDER, path);
+    disk_hide("d", hiding);
+    folder_is_unreachable = hiding == HIDING_NONE;
+    (void)world_run_story((struct run_plot){.excludes = hiding == HIDING_NONE});
+    folder_is_unreachable = false;
+    remove_file(MACHINE, path);
+    world_settle();
+    expect(has_file(MACHINE, path) == was_stored, "a file that was deleted unseen does not return");
+}
+
+static void hidden_file_is_deleted(enum disk_hiding hiding) {
+    begin("a hidden file is deleted", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    hide_and_delete(hiding, "d/b");
+}
+
+static void hiding_follows_a_killed_put(void) {
+    begin("a file is hidden and deleted after a killed put", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    save(MACHINE, "d/c");
+    (void)world_run_story((struct run_plot){.before_call = kill_at_fault});
+    hide_and_delete(HIDING_DENIED, "d/c");
+}
+
+/* ---- failures beside deletions ---- */
+
+static void rename_file(size_t side, const char *from, const char *to) {
+    user_of(side)->rename(from, to);
+    oracle_user_changed(side, &story.before);
+}
+
+static void unreadable_file_delays_only_its_old_path(void) {
+    begin("a file is unreadable, and others of its size are missing", 1, NO_WRITER, false);
+    save(MACHINE, "kept");
+    save(MACHINE, "renamed");
+    story.time_ns += NS_PER_SECOND;
+    share_files(MACHINE);
+    rename_file(MACHINE, "renamed", "c");
+    disk_hide("c", HIDING_DENIED);
+    remove_file(MACHINE, "a");
+    run_later();
+    expect_stored("renamed");
+    expect(!has_file(FOLDER, "a"), "an unreadable file delays the deletion of another one");
+
+    const uint64_t content = oracle_new_content();
+    save_as(MACHINE, "d/e", content, SIZE);
+    run_later();
+    story.time_ns += NS_PER_SECOND;
+    save_as(MACHINE, "e", content, SIZE);
+    disk_hide("e", HIDING_DENIED);
+    remove_file(MACHINE, "d/e");
+    run_later();
+    expect_stored("d/e");
+    world_settle();
+}
+
+static void directory_delays_deletions(enum disk_hiding hiding, bool delays) {
+    begin("a directory is unreadable, and a file elsewhere is missing", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    disk_hide("d", hiding);
+    remove_file(MACHINE, "a");
+    run_later();
+    expect(has_file(FOLDER, "a") == delays, "only a corrupt directory may delay a deletion, and it must");
+    world_settle();
+}
+
+/* ---- copies of a directory ---- */
+
+static void old_backup_returns(void) {
+    begin("a directory is an old backup, with its base", 1, FOLDER, false);
+    save(FOLDER, "c");
+    save(FOLDER, "kept");
+    share_files(FOLDER);
+    save(FOLDER, "a");
+    remove_file(FOLDER, "c");
+    rename_file(FOLDER, "d/b", "b");
+    disk_renew(MODEL_HOME);
+    disk_side.remove("kept");
+    world_settle(); /* A sole writer's files are the only ones. */
+}
+
+static void copy_has_lost_modes_and_times(void) {
+    begin("the copying of a directory has changed a mode and a time", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    disk_renew(MODEL_HOME);
+    world_list(MACHINE, &story.before);
+    for (struct model_file *f = story.before.files; f < story.before.files + story.before.count; f++) {
+        if (is_of_user(f)) {
+            f->mode = strcmp(f->path, "a") == 0 ? 0644 : f->mode;
+            f->mtime_ns = model_now_ns;
+            disk_side.save(f, false);
+        }
+    }
+    run_later();
+    world_list(FOLDER, &story.before);
+    for (const struct model_file *f = story.before.files; f < story.before.files + story.before.count; f++) {
+        expect(f->mode == 0600 && f->mtime_ns == story.time_ns, "a copy changes the mode or time of a stored file");
+    }
+    world_settle();
+}
+
+static void copy_follows_a_rollback(void) {
+    begin("the swarm is rolled back, and the directory copied", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    folder_take_snapshot();
+    save(MACHINE, "c");
+    run_later();
+    folder_roll_back(false);
+    disk_renew(MODEL_HOME);
+    world_settle();
+}
+
+/* The second time, the directory has the conflict copy already. */
+static void conflict_repeats(void) {
+    begin("a conflict has the content of an earlier one", 1, NO_WRITER, false);
+    const uint64_t content = oracle_new_content();
+    save_as(MACHINE, "a", content, SIZE);
+    save(FOLDER, "a");
+    run_later();
+    world_list(FOLDER, &story.before);
+    struct model_file copy = story.before.files[strstr(story.before.files[0].path, ".conflict-") ? 0 : 1];
+    disk_side.remove(copy.path);
+    disk_side.remove(TWO_WAY_HOME);
+    for (int i = 0; i < 2; i++) {
+        model_now_ns += NS_PER_SECOND;
+        save(FOLDER, "a");
+        save_as(MACHINE, "a", content, SIZE);
+        run_later();
+        expect(count_files(FOLDER, ".conflict-") == 1, "one content has two conflict copies");
+    }
+    world_settle();
+}
+
+/* ---- the trash ---- */
+
+/* Returns the content. */
+static uint64_t receive_version(const char *path, uint64_t size) {
+    const uint64_t content = oracle_new_content();
+    save_as(FOLDER, path, content, size);
+    model_now_ns += NS_PER_SECOND;
+    expect(world_run_story(QUIET) == 0, "a version does not arrive");
+    return content;
+}
+
+static void trash_gets_many_versions(void) {
+    enum { VERSIONS = 12, NEXT_DAY = 5 };
+    uint64_t contents[VERSIONS + 1];
+    begin("the trash gets many versions of one path, and one of another", 1, FOLDER, false);
+    const uint64_t other = receive_version("b", SIZE);
+    (void)receive_version("b", SIZE);
+    for (size_t i = 0; i <= VERSIONS; i++) {
+        model_now_ns += i == NEXT_DAY + 1 ? DAY_NS : 0;
+        contents[i] = receive_version("a", SIZE);
+    }
+    for (size_t i = 0; i < VERSIONS; i++) {
+        const bool stays = i == 0 || i == NEXT_DAY || i >= VERSIONS - 3;
+        expect(disk_count_trashed(contents[i]) == stays, "the trash keeps the wrong versions");
+    }
+    expect(disk_count_trashed(other) == 1, "the trash has lost the only version of a path");
+}
+
+static void only_moves_bypass_the_trash(void) {
+    begin("a file moves, and duplicates are deleted", 1, FOLDER, false);
+    const uint64_t content = receive_version("a", SIZE);
+    rename_file(FOLDER, "a", "b");
+    run_later();
+    expect(disk_count_trashed(0) == 0, "a moved file is in the trash");
+
+    story.time_ns += NS_PER_SECOND;
+    save_as(FOLDER, "c", content, SIZE);
+    remove_file(FOLDER, "b");
+    run_later();
+    expect(disk_count_trashed(content) == 1, "a duplicate with another time is not in the trash");
+
+    save_as(FOLDER, "d", content, SIZE);
+    run_later();
+    model_now_ns += DAY_NS;
+    remove_file(FOLDER, "c");
+    run_later();
+    expect(disk_count_trashed(content) == 2, "an old duplicate is not in the trash");
+}
+
+static void new_path_has_changed(void) {
+    begin("a file moves, and its new path is edited unseen", 1, NO_WRITER, false);
+    const uint64_t content = receive_version("a", SIZE);
+    save_as(FOLDER, "d/b", content, SIZE);
+    run_later();
+    model_now_ns += NS_PER_SECOND;
+    save(MACHINE, "d/b");
+    disk_hide("d", HIDING_MOUNT);
+    remove_file(FOLDER, "a");
+    run_later();
+    expect(disk_count_trashed(content) == 1, "the last local copy is not in the trash");
+}
+
+/* ---- full disks ---- */
+
+static void versions_fill_the_disk(enum disk_limit limit) {
+    enum { FILES = 8, ROUNDS = 4 };
+    begin("old versions fill the disk", 1, FOLDER, false);
+    for (int i = 0; i < FILES * ROUNDS; i++) {
+        if (i == FILES) {
+            disk_restrict(limit, 2 * PHOTO_SIZE);
+        }
+        (void)receive_version((const char[]){(char)('a' + i % FILES), '\0'}, PHOTO_SIZE);
+    }
+}
+
+/* Without the file that holds the reserve back, the quota has no further space. */
+static void file_can_never_fit(enum disk_limit limit) {
+    begin("a file can never fit", 1, FOLDER, false);
+    const uint64_t content = receive_version("a", SIZE);
+    (void)receive_version("a", SIZE);
+    disk_side.remove(TWO_WAY_HOME "/reserve");
+    disk_restrict(limit, limit == LIMIT_QUOTA ? 4 * PHOTO_SIZE : PHOTO_SIZE);
+    save_as(FOLDER, "film", oracle_new_content(), MODEL_SIZE_MAX);
+    run_later();
+    run_later();
+    expect(!has_file(MACHINE, "film"), "the story has too much space");
+    expect(disk_count_trashed(content) == 1, "a file that can never fit erases the trash");
+}
+
+static void renamed_file_needs_its_own_space(void) {
+    begin("a file is renamed, and the disk cannot hold it twice", 1, FOLDER, false);
+    (void)receive_version("a", MODEL_SIZE_MAX);
+    disk_restrict(LIMIT_SIZE, PHOTO_SIZE);
+    rename_file(FOLDER, "a", "b");
+    run_later();
+    expect(has_file(MACHINE, "b"), "the old path of a file keeps its new one from arriving");
+}
+
+static void small_files_fill_the_disk(void) {
+    begin("small files fill the disk, and one of them is edited", 1, FOLDER, false);
+    (void)receive_version("z", NOTE_SIZE);
+    disk_restrict(LIMIT_SIZE, PHOTO_SIZE);
+    for (char name[] = "a"; name[0] < 'z'; name[0]++) {
+        save_as(FOLDER, name, oracle_new_content(), NOTE_SIZE);
+    }
+    for (int i = 0; i < 8; i++) {
+        run_later();
+    }
+    expect(!has_file(MACHINE, "y"), "the story has too much space");
+    const uint64_t bytes_read = folder_bytes_read;
+    save_as(FOLDER, "z", oracle_new_content(), NOTE_SIZE);
+    run_later();
+    expect(folder_bytes_read > bytes_read && !has_file(MACHINE, "y"), "an edit does not arrive");
+}
+
+static void save_photos(unsigned count) {
+    for (unsigned i = 0; i < count; i++) {
+        char path[MODEL_PATH_SIZE];
+        (void)snprintf(path, sizeof(path), "photos/%u", i);
+        save_as(FOLDER, path, oracle_new_content(), PHOTO_SIZE);
+    }
+}
+
+void stories_overfill(void (*limit_disk)(void)) {
+    story.time_ns = model_now_ns;
+    save(FOLDER, "kept");
+    save_as(FOLDER, "film", oracle_new_content(), MODEL_SIZE_MAX);
+    run_later();
+    save(MACHINE, "before");
+    limit_disk();
+    const uint64_t free_bytes = disk_bytes_left();
+    save_photos(PHOTOS);
+    run_later();
+    expect(has_file(FOLDER, "before"), "a full disk keeps an edit from the folder");
+    expect(disk_bytes_left() >= MIN(free_bytes / 2, RESERVE_MIN), "downloads leave no reserve");
+
+    const uint64_t bytes_read = folder_bytes_read;
+    const size_t photos = count_files(MACHINE, "photos/");
+    run_later();
+    const size_t new_photos = count_files(MACHINE, "photos/") - photos;
+    expect(folder_bytes_read - bytes_read == new_photos * PHOTO_SIZE, "a file that does not fit is fetched again");
+    remove_file(FOLDER, "film");
+    run_later();
+    expect(!has_file(MACHINE, "film"), "a full disk keeps a deletion from arriving");
+    save(FOLDER, "zettel");
+    run_later();
+    expect(has_file(MACHINE, "zettel"), "photos that do not fit keep a small file from arriving");
+    world_settle();
+}
+
 static void at_each_call(void (*run)(void)) {
     story.fault_at = 0;
     do {
@@ -280,4 +599,24 @@ void stories_run(void) {
     move_waits_for_its_name();
     conflict_name_is_stored();
     directory_is_unreadable();
+    for (enum disk_hiding hiding = HIDING_NONE; hiding <= HIDING_MOUNT; hiding++) {
+        hidden_file_is_deleted(hiding);
+    }
+    at_each_call(hiding_follows_a_killed_put);
+    unreadable_file_delays_only_its_old_path();
+    directory_delays_deletions(HIDING_DENIED, false);
+    directory_delays_deletions(HIDING_BROKEN, true);
+    old_backup_returns();
+    copy_has_lost_modes_and_times();
+    copy_follows_a_rollback();
+    conflict_repeats();
+    trash_gets_many_versions();
+    only_moves_bypass_the_trash();
+    new_path_has_changed();
+    for (enum disk_limit limit = LIMIT_SIZE; limit <= LIMIT_LAZY_QUOTA; limit++) {
+        versions_fill_the_disk(limit);
+        file_can_never_fit(limit);
+    }
+    renamed_file_needs_its_own_space();
+    small_files_fill_the_disk();
 }

@@ -4,10 +4,14 @@
 
 #include "tests/sync/two_way/oracle.h"
 
-/* What happens during one run, instead of random events. Any member may be NULL. */
+#define MODEL_HOME MODEL_ROOT "/" TWO_WAY_HOME
+#define PHOTO_SIZE 24000
+
+/* What happens during one run, instead of random events. Either function may be NULL. */
 struct run_plot {
     bool (*before_call)(void); /* Returns false to kill the process. */
     void (*before_steps)(void);
+    bool excludes; /* the directory "d" */
 };
 
 /* world.c. A story has only machine 0, until it settles. */
@@ -17,5 +21,7 @@ void world_cut_power(void);
 void world_settle(void);
 
 void stories_run(void);
+/* Continues any settled history: the folder outgrows the disk of machine 0, after `limit_disk` has been called. */
+void stories_overfill(void (*limit_disk)(void));
 
 #endif

@@ -10,6 +10,7 @@
 #include "cli/commands.h"
 #include "cli/mirror/internal.h"
 #include "cli/term/run.h"
+#include "cli/tree/scan.h"
 #include "cli/twoway/internal.h"
 #include "crypto/count_of.h"
 #include "node/base/time_units.h"
@@ -22,15 +23,25 @@
 #define PASS_NS (300 * NS_PER_MS)
 #define SETTLING_ROUNDS 6
 #define SMALL_SIZE 8
-#define HOME MODEL_ROOT "/" TWO_WAY_HOME
+#define ARGUMENTS_MAX 6
 
 static const char *const paths[] = {"a", "A", "b", "c.txt", "d", "d/b", "d/c", "d/g", "d/g/b", "e/b"};
 static const uint32_t modes[] = {0600, 0640, 0644, 0755};
 
+/* The pattern of a filter is a path of the tree. */
+static const struct model_filter {
+    const char *option, *path;
+    bool selects;
+} filters[] = {{"--exclude=/d", "d", false},
+               {"--exclude=/d/g", "d/g", false},
+               {"--exclude=/b", "b", false},
+               {"--only=/d/g", "d/g", true}};
+
 struct machine {
     bool is_running, is_dead, is_full, is_away;
+    const struct model_filter *filter; /* or NULL */
     struct mirror *watcher;
-    bool is_in_pass;
+    bool is_in_pass, is_scanning;
     unsigned calls_left;          /* until it is killed, unless that is 0 */
     struct model_listing seen[2]; /* by its followers: of its disk, and of the folder */
     struct model_listing former;  /* the files that its users have seen */
@@ -44,6 +55,7 @@ static struct world {
     uint64_t batch_files;
     struct run_plot plot;
     bool is_in_engine, is_before_steps, has_snapshot, may_accept, is_calm;
+    bool hides, has_small_disks;
     struct {
         size_t side;
         char from[MODEL_PATH_SIZE], to[MODEL_PATH_SIZE];
@@ -81,6 +93,78 @@ void world_list(size_t side, struct model_listing *out) {
     const size_t before = select_machine(side == FOLDER ? w.current : side);
     side_of(side)->list(out);
     (void)select_machine(before);
+}
+
+/* ---- hidden paths ------------------------------------------------------------------------------------------------ */
+
+static bool is_hidden(const char *path) {
+    const struct model_filter *filter = w.machines[w.current].filter;
+    const size_t size = filter ? strlen(filter->path) : 0;
+    const bool matches = filter && strncmp(path, filter->path, size) == 0 && (path[size] == '\0' || path[size] == '/');
+    return disk_is_hidden(path) || (filter && matches != filter->selects);
+}
+
+/* `was_tried`: a run without faults has just ended, so it has met each hidden file. */
+static void note_visibility(bool was_tried) {
+    static struct model_listing files;
+    if (!w.hides || world_lacks_disk()) {
+        return;
+    }
+    world_list(w.current, &files);
+    for (const struct model_file *f = files.files; f < files.files + files.count; f++) {
+        if (!is_hidden(f->path)) {
+            oracle_file_seen(w.current, f->path);
+        } else if (was_tried && is_of_user(f)) {
+            oracle_file_unseen(w.current, f->path);
+        }
+    }
+}
+
+static void end_hiding(void) {
+    w.machines[w.current].filter = NULL;
+    disk_hide("", HIDING_NONE);
+    note_visibility(false);
+}
+
+/* A user then deletes hidden files to free space. */
+static void hide_paths(void) {
+    static struct model_listing before;
+    struct machine *m = &w.machines[w.current];
+    const struct model_filter *filter = &filters[model_draw(COUNT_OF(filters))];
+    const enum disk_hiding hiding = one_in(2) ? HIDING_NONE : (enum disk_hiding)model_draw(HIDINGS);
+    end_hiding();
+    if (m->is_away || m->is_full || one_in(3)) {
+        model_log("%zu sees all paths", w.current);
+        return;
+    }
+    model_log("%zu has the hiding %d for %s", w.current, hiding, filter->path);
+    m->filter = hiding == HIDING_NONE ? filter : NULL;
+    disk_hide(filter->path, hiding);
+    oracle_machine_blinded(w.current);
+    world_list(w.current, &before);
+
+    /* Only a file that a run reads shows its error. */
+    for (const struct model_file *f = before.files; f < before.files + before.count; f++) {
+        if (!m->filter && strcmp(f->path, filter->path) == 0) {
+            model_now_ns += NS_PER_SECOND;
+            disk_side.change_mode(f->path, f->mode);
+        }
+    }
+    disk_restrict(LIMIT_NONE, 0);
+    w.event_odds = 0;
+    folder_is_unreachable = m->filter && one_in(3);
+    (void)run_sync(w.current, false, false);
+    folder_is_unreachable = false;
+    note_visibility(true);
+
+    world_list(w.current, &before);
+    for (const struct model_file *f = before.files; f < before.files + before.count; f++) {
+        if (is_of_user(f) && is_hidden(f->path) && one_in(2)) {
+            model_log("a user of %zu removes the hidden %s", w.current, f->path);
+            disk_side.remove(f->path);
+        }
+    }
+    oracle_user_changed(w.current, &before);
 }
 
 /* ---- users ------------------------------------------------------------------------------------------------------- */
@@ -145,6 +229,7 @@ static bool may_rename_back(size_t side, const struct model_file *file) {
 static void change(size_t side, const struct model_listing *files) {
     const struct model_file *old = files->count > 0 ? &files->files[model_draw(files->count)] : NULL;
     struct model_file file = {.size = SMALL_SIZE * (1 + one_in(3)), .mode = draw_mode(), .owner = MODEL_USER};
+    file.size = w.has_small_disks && one_in(3) ? PHOTO_SIZE : file.size;
     (void)snprintf(file.path, sizeof(file.path), "%s", paths[model_draw(COUNT_OF(paths))]);
     for (size_t i = 0; i < files->count; i++) {
         if (may_rename_back(side, &files->files[i]) && one_in(2)) {
@@ -157,9 +242,9 @@ static void change(size_t side, const struct model_listing *files) {
     if (action <= 2) {
         save(side, file, false);
     } else if (action <= 4) {
-        const bool is_hidden = (!w.is_in_engine || w.is_before_steps) && one_in(2);
-        model_now_ns += is_hidden ? TIME_UNIT_NS : 0;
-        save(side, *old, is_hidden);
+        const bool keeps_time = (!w.is_in_engine || w.is_before_steps) && one_in(2);
+        model_now_ns += keeps_time ? TIME_UNIT_NS : 0;
+        save(side, *old, keeps_time);
     } else if (action <= 6) {
         model_log("a user of %zu removes %s", side, old->path);
         side_of(side)->remove(old->path);
@@ -183,6 +268,7 @@ static void act(size_t side) {
         }
         change(side, before);
         oracle_user_changed(side, before);
+        note_visibility(false);
         (void)select_machine(selected);
     }
     free(before);
@@ -231,14 +317,27 @@ static void upset_swarm(void) {
     oracle_side_harmed(FOLDER, &before);
 }
 
+/* A backup is no snapshot, so a file may be older than the base. */
+static void restore_older_version(const char *path) {
+    const struct model_listing *former = &w.machines[w.current].former;
+    for (const struct model_file *f = former->files; f < former->files + former->count; f++) {
+        if (strcmp(f->path, path) == 0 && f->content != 0) {
+            disk_side.save(f, false);
+            return;
+        }
+    }
+}
+
 static void restore_partly(void) {
     static struct model_listing before;
     model_log("the directory of %zu is replaced by an incomplete copy", w.current);
     world_list(w.current, &before);
-    disk_renew(HOME);
+    disk_renew(MODEL_HOME);
     for (size_t i = 0; i < before.count; i++) {
         if (is_of_user(&before.files[i]) && one_in(3)) {
             disk_side.remove(before.files[i].path);
+        } else if (one_in(3)) {
+            restore_older_version(before.files[i].path);
         }
     }
     oracle_side_harmed(w.current, &before);
@@ -262,7 +361,7 @@ static void harm_machine(void) {
         return;
     } else if (kind == 2) {
         model_log("the base of %zu is corrupted", w.current);
-        (void)disk_corrupt(HOME);
+        (void)disk_corrupt(MODEL_HOME);
     } else {
         restore_partly();
     }
@@ -303,6 +402,9 @@ bool model_call(enum call_kind kind) {
         }
     } else if (event <= 4 && kind != CALL_OF_STATE) {
         model_log("a call of %zu fails", w.current);
+        if (m->is_scanning) {
+            oracle_machine_blinded(w.current);
+        }
         return false;
     } else if (kind == CALL_CHECKED) {
         return true;
@@ -331,6 +433,7 @@ void model_before_move(const char *path) {
     model_now_ns += TIME_UNIT_NS;
     save(w.current, file, false);
     oracle_user_changed(w.current, &before);
+    note_visibility(false);
     m->calls_left = one_in(2) ? 3 : 0;
 }
 
@@ -346,6 +449,13 @@ REPLACE(bool, merge_admit, struct merge *m, struct batch_limits limits) {
     limits.files = w.batch_files;
     limits.large_size = limits.large_size == UINT64_MAX ? UINT64_MAX : SMALL_SIZE + 1;
     return real_merge_admit(m, limits);
+}
+
+extern __typeof__(scan_tree) real_scan_tree __asm__("__real_scan_tree");
+REPLACE(void, scan_tree, const struct scan_params *params, const struct tree_scope *scope, struct tree_entries *out) {
+    w.machines[w.current].is_scanning = params->prefix != NULL; /* and not for the trash */
+    real_scan_tree(params, scope, out);
+    w.machines[w.current].is_scanning = false;
 }
 
 /* Random events would rarely hit a file between its plan and its step. */
@@ -433,21 +543,27 @@ static int run_sync(size_t machine, bool watches, bool allows_empty) {
     struct machine *m = &w.machines[machine];
     const size_t before = select_machine(machine);
     const bool was_in_engine = w.is_in_engine;
-    char *argv[] = {(char[]){"sync"}, (char[]){"--two-way"}, (char[]){MODEL_ROOT}, (char[]){MODEL_FOLDER}, NULL, NULL};
+    char option[MODEL_PATH_SIZE] = "", filter[MODEL_PATH_SIZE] = "";
+    char *argv[ARGUMENTS_MAX + 1] = {(char[]){"sync"}, (char[]){"--two-way"}, (char[]){MODEL_ROOT},
+                                     (char[]){MODEL_FOLDER}};
+    int argc = 4;
     if (watches || allows_empty) {
-        argv[4] = watches ? strdup("--watch") : strdup("--allow-empty");
+        (void)snprintf(option, sizeof(option), "%s", watches ? "--watch" : "--allow-empty");
+        argv[argc++] = option;
     }
-    char *option = argv[4];
-    model_log("$ sync on %zu %s", machine, option ? option : "");
+    if (m->filter) {
+        (void)snprintf(filter, sizeof(filter), "%s", m->filter->option);
+        argv[argc++] = filter;
+    }
+    model_log("$ sync on %zu %s %s", machine, option, filter);
     optind = 0; /* getopt starts anew. */
     m->is_dead = false;
     m->calls_left = 0;
     m->is_running = w.is_in_engine = true;
-    const int exit_code = cli_run(&command_sync, option ? 5 : 4, argv);
+    const int exit_code = cli_run(&command_sync, argc, argv);
     m->is_running = false;
     w.is_in_engine = was_in_engine;
     model_log("%zu exits with %d", machine, exit_code);
-    free(option);
     (void)select_machine(before);
     if (has_all_disks()) {
         oracle_check_nothing_lost();
@@ -464,6 +580,8 @@ void world_settle(void) {
         if (w.machines[machine].is_away) {
             harm_machine();
         }
+        disk_restrict(LIMIT_NONE, 0);
+        end_hiding();
     }
     for (int round = 0; round < SETTLING_ROUNDS; round++) {
         const uint64_t writes = oracle_counts.writes;
@@ -484,6 +602,8 @@ static void draw_setup(void) {
     w.setup.sole_writer = one_in(3) ? model_draw(FOLDER + 1) : NO_WRITER;
     w.setup.is_private = one_in(3);
     w.is_calm = one_in(2);
+    w.hides = one_in(3);
+    w.has_small_disks = one_in(4);
     w.batch_files = one_in(2) ? 2 : MODEL_FILES_MAX;
     for (size_t machine = 0; machine < MODEL_DISKS; machine++) {
         struct disk_shape *shape = &w.setup.disks[machine];
@@ -494,6 +614,14 @@ static void draw_setup(void) {
         (void)select_machine(machine);
         disk_reset(*shape);
     }
+}
+
+static void limit_disk(void) {
+    const enum disk_limit limit = one_in(2) ? LIMIT_SIZE : LIMIT_QUOTA;
+    const uint64_t free_bytes = one_in(4) ? 0 : model_draw(4 * PHOTO_SIZE);
+    model_log("%zu has %" PRIu64 " bytes left %s", w.current, free_bytes,
+              limit == LIMIT_SIZE ? "on its disk" : "of its quota");
+    disk_restrict(limit, free_bytes);
 }
 
 static void run_seed(uint64_t seed) {
@@ -513,6 +641,12 @@ static void run_seed(uint64_t seed) {
         } else if (one_in(5)) {
             upset_swarm();
         }
+        if (w.hides && one_in(3)) {
+            hide_paths();
+        }
+        if (w.has_small_disks && one_in(2)) {
+            limit_disk();
+        }
         for (uint64_t i = model_draw(5); i > 0; i--) {
             act(one_in(2) ? machine : model_draw(FOLDER + 1));
         }
@@ -520,6 +654,10 @@ static void run_seed(uint64_t seed) {
         (void)run_sync(machine, one_in(5), one_in(3));
     }
     world_settle();
+    if (w.has_small_disks && w.setup.sole_writer == NO_WRITER) {
+        (void)select_machine(0);
+        stories_overfill(limit_disk);
+    }
 }
 
 void world_begin_story(uint64_t seed, size_t sole_writer, bool is_exfat) {
@@ -539,6 +677,7 @@ void world_begin_story(uint64_t seed, size_t sole_writer, bool is_exfat) {
 
 int world_run_story(struct run_plot plot) {
     w.plot = plot;
+    w.machines[0].filter = plot.excludes ? &filters[0] : NULL;
     const int exit_code = run_sync(0, false, false);
     w.plot = (struct run_plot){0};
     return exit_code;

@@ -163,6 +163,16 @@ TEST(a_conflict_name_keeps_its_extension_fits_and_never_nests) {
     assert_name("ääää.txt", other, "ä.conflict-host-abcdef01.txt");
 }
 
+TEST(a_conflict_name_of_any_machine_shows_its_file_and_content) {
+    const struct digest digest = {{0xab, 0xcd, 0xef, 0x01}};
+    assert_true(conflict_is_name_for("a.conflict-ben-abcdef01.csv", "a.csv", &digest));
+    assert_true(conflict_is_name_for("a.conflict-ben-abcdef01-2.csv", "a.conflict-anna-12345678.csv", &digest));
+    assert_false(conflict_is_name_for("a.conflict-ben-abcdef01.csv", "a.conflict-anna-12345678.csv", &digest));
+    assert_false(conflict_is_name_for("a.conflict-ben-12345678.csv", "a.csv", &digest));
+    assert_false(conflict_is_name_for("a.conflict-ben-abcdef01.txt", "a.csv", &digest));
+    assert_false(conflict_is_name_for("ab.conflict-ben-abcdef01.csv", "a.csv", &digest));
+}
+
 TEST(the_census_follows_each_change_of_the_rows) {
     enum { PATHS = 500 };
     struct agreed_row rows[PATHS] = {0}; /* of size 0 if it is absent */
@@ -196,6 +206,24 @@ TEST(the_census_follows_each_change_of_the_rows) {
             assert_int_equal(census_count_content(&base, old_content), alike);
         }
     }
+    base_release(&base);
+}
+
+/* Release 0.8.0 ignores a row that does not end with its path. */
+TEST(only_a_marked_row_has_a_byte_after_its_path) {
+    const struct row_path path = {"file", false};
+    struct sync_base base;
+    struct agreed_row row;
+    size_t size;
+    base_init(&base);
+    rows_put(&base, path, &(const struct agreed_row){.size = 7});
+    const uint8_t *value = base_value(&base, BASE_AGREED, rows_key(path), &size);
+    assert_memory_equal(value + size - 5, "file", 5);
+    rows_mark(&base, rows_key(path), ROW_COPIED);
+    rows_mark(&base, rows_key(path), ROW_UNSEEN);
+    value = base_value(&base, BASE_AGREED, rows_key(path), &size);
+    assert_memory_equal(value + size - 6, "file\0\2", 6);
+    assert_true(rows_get(&base, rows_key(path), path.path, &row) && row.mark == ROW_COPIED && row.size == 7);
     base_release(&base);
 }
 
