@@ -615,7 +615,7 @@ const struct cli_command command_get = {
         "FILE and DIRECTORY default to the last part of NAME or FOLDER. If FILE is a directory, the file is\n"
         "written into it; - is standard output.\n\n"
         "A file appears under its name only when it is complete and its digest is verified. Without -r, a\n"
-        "new file gets the stored mode less the umask, a replaced file keeps its mode and owner, and a\n"
+        "new file gets the stored mode less the umask, a replaced file keeps its mode, owner and ACL, and a\n"
         "symbolic link is fetched as a file that contains its target.\n\n" TREE_PATTERN_USAGE "\n"
         "Examples:\n\n"
         "    shoal get docs/report.pdf copy.pdf\n"

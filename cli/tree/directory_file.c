@@ -9,6 +9,7 @@
 #include "cli/tree/file_time.h"
 #include "cli/tree/folder.h"
 #include "cli/tree/metadata_io.h"
+#include "cli/tree/replace.h"
 #include "crypto/errors.h"
 #include "node/system/file_tree.h"
 #include "node/system/kernel.h"
@@ -162,21 +163,28 @@ static int write_link(struct file_restoring *f, uint64_t size) {
 }
 
 /* A file is private until it gets its mode. On a system without modes, it stays so if it replaces a private one. */
-static bool starts_private(const struct file_restoring *f, bool keeps_mode) {
+static bool starts_private(const struct file_restoring *f, bool had_mode) {
     struct stat st;
     if (SYS_HAS_MODES) {
-        return f->source.metadata.mode != 0 || keeps_mode;
+        return f->source.metadata.mode != 0 || had_mode;
     }
     return f->entry->counterpart && fstatat(f->parent, f->base, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
            !(st.st_mode & S_IRWXO);
+}
+
+static int inherit_access(struct file_restoring *f) {
+    char path[2 * PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/%s", f->tree->transfer->to, f->entry->path);
+    const struct replaced_file old = {.directory = f->parent, .name = f->base, .path = path};
+    const int error = replace_inherit(&old, f->temp.fd, &f->source.metadata);
+    return error == 0 ? CLI_DONE : fail_with(f, error);
 }
 
 static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
     const struct volume *volume = &f->entry->volume;
     const bool had_mode = replaced && S_ISREG(replaced->metadata.mode) && !(volume->limits & VOLUME_NO_MODES);
-    const bool keeps_mode = f->source.metadata.mode == 0 && had_mode;
-    int error = temp_file_open(&f->temp, f->parent, starts_private(f, keeps_mode) ? 0600 : 0666);
+    int error = temp_file_open(&f->temp, f->parent, starts_private(f, had_mode) ? 0600 : 0666);
     if (error) {
         return fail_with(f, error);
     }
@@ -185,15 +193,11 @@ static int write_file(struct file_restoring *f, uint64_t size) {
         return fail_with(f, errno);
     }
 
-    if (replaced && !(f->source.metadata.flags & METADATA_OWNER) && S_ISREG(replaced->metadata.mode)) {
-        const struct stat st = {.st_uid = replaced->metadata.uid, .st_gid = replaced->metadata.gid};
-        metadata_inherit_owner(&f->source.metadata, &st);
+    if (had_mode) {
+        TRY(inherit_access(f));
     }
     const struct file_metadata attempted = volume_attempted(volume, &f->source.metadata);
     f->failure = metadata_apply(f->temp.fd, &attempted);
-    if (keeps_mode && fchmod(f->temp.fd, replaced->metadata.mode & ACCESSPERMS) != 0) {
-        return fail_with(f, errno);
-    }
     TRY(date_for_update(f));
     /* Sync before replacing a file, so that a crash cannot lose both versions. New files share one syncfs at the
      * end. */

@@ -69,6 +69,7 @@ static int add_xattr(struct metadata_file file, const char *name, struct buf *al
     return all->error ? ENOMEM : 0;
 }
 
+/* Without a policy, it reads only the access ACL. */
 static int read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m) {
     char list[NAMES_SIZE];
     const ssize_t size = list_xattrs(file, list);
@@ -83,7 +84,7 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
     int error = 0;
     buf_init(&all, SIZE_MAX);
     for (const char *name = list; name < list + size; name += strlen(name) + 1) {
-        if (metadata_xattr_allowed(name, policy)) {
+        if (policy ? metadata_xattr_allowed(name, policy) : strcmp(name, XATTR_ACCESS_ACL) == 0) {
             error = add_xattr(file, name, &all, &m->flags);
         }
         if (error != 0) {
@@ -95,6 +96,10 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
 done:
     buf_release(&all);
     return error;
+}
+
+int metadata_read_acl(struct metadata_file file, struct file_metadata *m) {
+    return read_xattrs(file, NULL, m);
 }
 
 int metadata_read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m) {
@@ -252,17 +257,6 @@ struct metadata_failure metadata_apply_link(int parent, const char *parent_path,
     }
     sys_close(fd);
     return failure;
-}
-
-void metadata_inherit_owner(struct file_metadata *m, const struct stat *replaced) {
-    if (geteuid() == 0) {
-        if (!metadata_knows_xattrs(m)) {
-            m->flags |= METADATA_NO_XATTRS;
-        }
-        m->flags |= METADATA_OWNER;
-        m->uid = replaced->st_uid;
-        m->gid = replaced->st_gid;
-    }
 }
 
 int metadata_report_failure(const char *path, struct metadata_failure failure) {

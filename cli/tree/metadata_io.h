@@ -30,6 +30,7 @@ int metadata_read(struct metadata_file file, const struct stat *st, const struct
 uint32_t metadata_narrow_mode(struct metadata_file file, uint32_t mode);
 /* The part of metadata_read that sets the extended attributes and METADATA_NO_XATTRS. */
 int metadata_read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m);
+int metadata_read_acl(struct metadata_file file, struct file_metadata *m); /* as the only one of those */
 /* Sets the modification time of `name` in a directory, or with NULL that of `fd` itself. Returns 0, or -1 with errno.
  */
 int metadata_set_time(int fd, const char *name, uint64_t time_ns);
@@ -38,8 +39,6 @@ struct metadata_failure metadata_apply(int fd, const struct file_metadata *m);
 /* The same for the symbolic link `name` in the directory `parent`, whose path is `parent_path`. */
 struct metadata_failure metadata_apply_link(int parent, const char *parent_path, const char *name,
                                             const struct file_metadata *m);
-/* Gives a new file the owner of the file that it replaces, as far as this user may. */
-void metadata_inherit_owner(struct file_metadata *m, const struct stat *replaced);
 /* Prints the error. Returns an exit code. */
 int metadata_report_failure(const char *path, struct metadata_failure failure);
 

@@ -15,6 +15,7 @@
 #include "cli/term/parse.h"
 #include "cli/tree/local_names.h"
 #include "cli/tree/omissions.h"
+#include "cli/tree/replace.h"
 #include "cli/tree/scan.h"
 #include "cli/tree/volume_probe.h"
 #include "crypto/check.h"
@@ -102,26 +103,14 @@ static bool has_limit(const struct output *o, enum volume_limit limit) {
     return volume.limits & limit;
 }
 
-/* A file that root replaces stays with its owner. Other users cannot give a file away, but may keep its group. */
-static int take_over(struct output *o, const struct stat *replaced) {
-    int rc = fchown(o->fd, replaced->st_uid, replaced->st_gid);
-    if (rc != 0) {
-        rc = fchown(o->fd, (uid_t)-1, replaced->st_gid);
+static int set_permissions(struct output *o, bool replaces) {
+    if (replaces) {
+        const struct replaced_file old = {.directory = o->directory, .name = base_name(o), .path = o->path};
+        errno = replace_inherit(&old, o->fd, &(struct file_metadata){0});
+    } else {
+        errno = fchmod(o->fd, less_umask(0666)) == 0 ? 0 : errno;
     }
-    if (rc != 0 && errno != EPERM && errno != EINVAL && !has_limit(o, VOLUME_NO_OWNERS)) {
-        return output_fail_errno(o);
-    }
-    if (fchmod(o->fd, replaced->st_mode & ACCESSPERMS) != 0 && !has_limit(o, VOLUME_NO_MODES)) {
-        return output_fail_errno(o);
-    }
-    return 0;
-}
-
-static int set_permissions(struct output *o, const struct stat *replaced) {
-    if (replaced) {
-        return take_over(o, replaced);
-    }
-    if (fchmod(o->fd, less_umask(0666)) != 0 && !has_limit(o, VOLUME_NO_MODES)) {
+    if (errno != 0 && !has_limit(o, VOLUME_NO_MODES)) {
         return output_fail_errno(o);
     }
     return 0;
@@ -145,7 +134,7 @@ static void remove_abandoned(const struct output *o) {
     (void)closedir(listing);
 }
 
-static int open_temp(struct output *o, const struct stat *replaced, const struct node_guard *guard) {
+static int open_temp(struct output *o, bool replaces, const struct node_guard *guard) {
     int rc = open_directory(o, guard);
     if (rc != 0) {
         goto done;
@@ -159,7 +148,7 @@ static int open_temp(struct output *o, const struct stat *replaced, const struct
     if (o->temp.is_named) {
         remove_abandoned(o);
     }
-    rc = set_permissions(o, replaced);
+    rc = set_permissions(o, replaces);
 
 done:
     if (rc != 0) {
@@ -297,7 +286,7 @@ int output_open(struct output *o, const char *path, const char *base, const stru
     TRY(output_set_path(o, path, base));
     bool exists = stat(o->path, &st) == 0;
     if (!exists || S_ISREG(st.st_mode)) {
-        return open_temp(o, exists ? &st : NULL, guard);
+        return open_temp(o, exists, guard);
     }
     o->fd = open(o->path, O_WRONLY | O_CLOEXEC);
     if (o->fd < 0) {
@@ -403,21 +392,18 @@ int output_write(struct output *o, const uint8_t *bytes, size_t size) {
 }
 
 struct metadata_failure output_restore(struct output *o, struct file_metadata *stored) {
-    struct stat replaced;
+    const bool replaces = access(o->path, F_OK) == 0;
     /* A part stays private and writable until it is complete. */
-    if (o->part[0] != '\0') {
-        const bool replaces = stat(o->path, &replaced) == 0;
-        if (set_permissions(o, replaces ? &replaced : NULL) != 0) {
-            return (struct metadata_failure){.error = errno, .what = "mode", .remedy = "a plain get"};
-        }
+    if (o->part[0] != '\0' && set_permissions(o, replaces) != 0) {
+        return (struct metadata_failure){.error = errno, .what = "mode", .remedy = "a plain get"};
     }
     if (o->directory < 0 || !S_ISREG(stored->mode)) {
         return (struct metadata_failure){0};
     }
 
     stored->mode = less_umask(stored->mode);
-    /* A file that is replaced keeps its mode and owner, which take_over() has copied. */
-    if (access(o->path, F_OK) == 0) {
+    if (replaces) {
+        replace_leave_acl(stored);
         stored->mode = 0;
         stored->flags &= ~(uint32_t)METADATA_OWNER;
     }

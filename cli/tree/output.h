@@ -53,7 +53,7 @@ int output_resume(struct output *o, const char *path, const char *base, const st
                   uint64_t *ret_size);
 int output_write(struct output *o, const uint8_t *bytes, size_t size);
 /* Applies restricted metadata after the last write. A new file gets its mode less the umask. A file that replaces
- * another keeps the mode and owner of that one. */
+ * another keeps the mode, owner and ACL of that one. */
 struct metadata_failure output_restore(struct output *o, struct file_metadata *stored);
 /* Makes the file durable under its name. After an error the output is abandoned. */
 int output_commit(struct output *o);

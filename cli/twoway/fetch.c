@@ -1,5 +1,6 @@
 /* Downloads the listed version of a file into a slot, where it is complete and durable. local.c then installs it. */
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -7,6 +8,7 @@
 #include "cli/tree/file_time.h"
 #include "cli/tree/folder.h"
 #include "cli/tree/metadata_io.h"
+#include "cli/tree/replace.h"
 #include "cli/twoway/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -98,25 +100,12 @@ static int write_link(struct file_fetch *f) {
     return symlinkat(target, f->pass->sync->swap, f->slot) == 0 ? CLI_DONE : item_fail(f->item, errno);
 }
 
-/* The owner, the ACL and the extended attributes belong to this machine, so the new file gets those of the old one. If
- * it cannot have the old group, that group's rights must not go to another one. Returns an errno. */
-static int inherit_access(const struct file_fetch *f, struct file_metadata *out) {
-    const struct metadata_policy policy = {.xattrs = true};
-    const int old = safe_open(f->parent, f->name, O_RDONLY | O_NONBLOCK | O_NOCTTY);
-    struct stat st;
-    if (old < 0 || fstat(old, &st) != 0) {
-        sys_close(old);
-        return errno;
-    }
-    (void)metadata_read((struct metadata_file){.fd = old}, &st, &policy, out);
-    sys_close(old);
-    out->mode = S_IFREG | (f->item->mode == f->item->local_mode ? st.st_mode & ACCESSPERMS : f->item->mode);
-    if (sys_set_owner(f->temp.fd, st.st_uid, st.st_gid) != 0 && sys_set_owner(f->temp.fd, (uid_t)-1, st.st_gid) != 0) {
-        metadata_release(out);
-        *out =
-            (struct file_metadata){.mode = S_IFREG | (f->item->mode & ~(uint32_t)S_IRWXG), .flags = METADATA_NO_XATTRS};
-    }
-    return 0;
+/* The owner, the ACL and the extended attributes belong to this machine. Returns an errno. */
+static int inherit_access(const struct file_fetch *f, struct file_metadata *metadata) {
+    char path[2 * PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/%s", f->pass->up.from, f->stored->path);
+    const struct replaced_file old = {f->parent, f->name, path, f->item->mode == f->item->local_mode, true};
+    return replace_inherit(&old, f->temp.fd, metadata);
 }
 
 /* Returns an errno. */
@@ -126,10 +115,11 @@ static int describe_file(struct file_fetch *f) {
     struct merge_item *item = f->item;
     struct stat st;
     int error = 0;
+    if (item->mode != MODE_UNKNOWN && !(volume->limits & VOLUME_NO_MODES)) {
+        metadata.mode = S_IFREG | item->mode;
+    }
     if (item->local_mode != MODE_UNKNOWN) {
         error = inherit_access(f, &metadata);
-    } else if (item->mode != MODE_UNKNOWN && !(volume->limits & VOLUME_NO_MODES)) {
-        metadata.mode = S_IFREG | item->mode;
     }
     metadata.mtime_ns = (uint64_t)entry_modified_ns(f->stored);
     if (error == 0) {

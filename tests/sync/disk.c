@@ -1,5 +1,5 @@
-/* A POSIX file system without links and extended attributes. Names are durable at once, and content only after a flush,
- * which is the worst order for a program that replaces files. */
+/* A POSIX file system without links, whose only extended attribute is an ACL. Names are durable at once, and content
+ * only after a flush, which is the worst order for a program that replaces files. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -151,6 +151,8 @@ bool describe(const struct inode *n, struct model_file *out) {
                                .mtime_ns = n->mtime_ns,
                                .mode = n->mode & ALLPERMS,
                                .owner = n->uid,
+                               .group = n->gid,
+                               .has_acl = n->has_acl,
                                .is_durable = is_durable(n) && (!disk->shape.delays_names || n->durable_parent)};
     for (; n && n != root; n = n->parent) {
         char below[MODEL_PATH_SIZE];
@@ -285,6 +287,7 @@ static void save(const struct model_file *file, bool in_place) {
         copy_bytes(&n->durable, &n->bytes);
     }
     n->uid = n->gid = disk->shape.user == 0 && !is_exfat(n) ? file->owner : disk->shape.user;
+    n->has_acl = false;
     set_mode(n, file->mode);
     set_time(n, file->mtime_ns);
 }
@@ -367,6 +370,13 @@ void disk_set_away(const char *path, bool is_away) {
     (void)attach(p.directory, p.name, is_away ? new_inode(p.directory, S_IFDIR | 0755) : disk->away);
     disk->away = p.node;
     flush_names();
+}
+
+void disk_set_access(const char *path, uint32_t group, bool has_acl) {
+    struct inode *n = find(path);
+    n->gid = group;
+    n->has_acl = has_acl;
+    set_mode(n, n->mode);
 }
 
 void disk_remove_state(void) {

@@ -15,10 +15,14 @@
 
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "node/base/file_record.h"
 #include "node/system/disk.h"
 #include "node/system/file_tree.h"
 #include "node/system/kernel.h"
 #include "tests/sync/disk_internal.h"
+
+#define ACL_HEAD_SIZE 4
+#define ACL_ENTRY_SIZE ((size_t)8)
 
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
@@ -381,6 +385,10 @@ REPLACE(bool, sys_rename, int from_fd, const char *from_path, int to_fd, const c
     if (mode == SYS_RENAME_NEW && to.node) {
         return fail(EEXIST) == 0;
     }
+    struct model_file old, new;
+    if (to.node && S_ISREG(to.node->mode) && describe(to.node, &old) && describe(from.node, &new)) {
+        oracle_exchange(&old, &new);
+    }
     detach(from.node);
     if (to.node) {
         detach(to.node);
@@ -446,7 +454,8 @@ REPLACE(int, fchmod, int fd, mode_t mode) {
 
 REPLACE(int, fchown, int fd, uid_t user, gid_t group) {
     struct inode *n = file_of(fd)->node;
-    const bool is_own = (user == (uid_t)-1 || user == disk->shape.user) && group == disk->shape.user;
+    const bool is_own =
+        (user == (uid_t)-1 || user == disk->shape.user) && (group == disk->shape.user || group == MODEL_SHARED_GROUP);
     if (!may_change(n) || (disk->shape.user != 0 && !is_own) || is_exfat(n)) {
         return -1;
     }
@@ -474,6 +483,60 @@ REPLACE(int, futimens, int fd, const struct timespec times[2]) {
 
 REPLACE(int, utimensat, int fd, const char *path, const struct timespec times[2], int flags) {
     return change_time(existing(fd, path), &times[1]);
+}
+
+static const struct inode *node_at(const char *path) {
+    return walk(disk->nodes, path, false).node;
+}
+
+static ssize_t list_acl(const struct inode *n, char *list, size_t size) {
+    if (!n || !n->has_acl) {
+        return 0;
+    }
+    if (size > 0) {
+        memcpy(list, XATTR_ACCESS_ACL, sizeof(XATTR_ACCESS_ACL));
+    }
+    return sizeof(XATTR_ACCESS_ACL);
+}
+
+/* The entries are those of the owner, user 1001, the group, the mask and all others. */
+static ssize_t get_acl(const struct inode *n, const char *name, uint8_t *out) {
+    if (!n || !n->has_acl || strcmp(name, XATTR_ACCESS_ACL) != 0) {
+        return fail(ENODATA);
+    }
+    const uint8_t tags[] = {0x01, 0x02, 0x04, 0x10, 0x20};
+    const uint8_t rights[] = {n->mode >> 6 & 7, 6, 0, n->mode >> 3 & 7, n->mode & 7};
+    memcpy(out, (const uint8_t[ACL_HEAD_SIZE]){2}, ACL_HEAD_SIZE);
+    for (size_t i = 0; i < sizeof(tags); i++) {
+        const uint8_t named[ACL_ENTRY_SIZE] = {tags[i], 0, rights[i], 0, 0xe9, 0x03};
+        const uint8_t other[ACL_ENTRY_SIZE] = {tags[i], 0, rights[i], 0, 0xff, 0xff, 0xff, 0xff};
+        memcpy(out + ACL_HEAD_SIZE + i * ACL_ENTRY_SIZE, i == 1 ? named : other, ACL_ENTRY_SIZE);
+    }
+    return ACL_HEAD_SIZE + sizeof(tags) * ACL_ENTRY_SIZE;
+}
+
+REPLACE(int, fsetxattr, int fd, const char *name, const void *value, size_t size, int flags) {
+    struct inode *n = file_of(fd)->node;
+    const uint8_t *rights = (const uint8_t *)value + ACL_HEAD_SIZE + 2;
+    if (is_exfat(n) || strcmp(name, XATTR_ACCESS_ACL) != 0) {
+        return fail(ENOTSUP);
+    }
+    if (!may_change(n)) {
+        return -1;
+    }
+    n->has_acl = true;
+    set_mode(n, (uint32_t)(rights[0] << 6 | rights[3 * ACL_ENTRY_SIZE] << 3 | rights[4 * ACL_ENTRY_SIZE]));
+    report_write(n);
+    return 0;
+}
+
+REPLACE(int, fremovexattr, int fd, const char *name) {
+    struct inode *n = file_of(fd)->node;
+    if (!n->has_acl || !may_change(n)) {
+        return n->has_acl ? -1 : fail(ENODATA);
+    }
+    n->has_acl = false;
+    return 0;
 }
 
 REPLACE(DIR *, fdopendir, int fd) {
@@ -528,12 +591,10 @@ REPLACE(enum file_writer, sys_find_writer, int fd) { return WRITER_NONE; }
 REPLACE(int, sys_open_beneath, int root, const char *path, int flags) { return fail(ENOSYS); }
 REPLACE(int, symlinkat, const char *target, int fd, const char *path) { return fail(EPERM); }
 REPLACE(int, linkat, int fd, const char *path, int to_fd, const char *to, int flags) { return fail(EPERM); }
-REPLACE(ssize_t, flistxattr, int fd, char *list, size_t size) { return 0; }
-REPLACE(ssize_t, llistxattr, const char *path, char *list, size_t size) { return 0; }
-REPLACE(ssize_t, fgetxattr, int fd, const char *name, void *value, size_t size) { return fail(ENOTSUP); }
-REPLACE(ssize_t, lgetxattr, const char *path, const char *name, void *value, size_t size) { return fail(ENOTSUP); }
-REPLACE(int, fsetxattr, int fd, const char *name, const void *value, size_t size, int flags) { return fail(ENOTSUP); }
-REPLACE(int, fremovexattr, int fd, const char *name) { return fail(ENOTSUP); }
+REPLACE(ssize_t, flistxattr, int fd, char *list, size_t size) { return list_acl(file_of(fd)->node, list, size); }
+REPLACE(ssize_t, llistxattr, const char *path, char *list, size_t size) { return list_acl(node_at(path), list, size); }
+REPLACE(ssize_t, fgetxattr, int fd, const char *name, void *value, size_t size) { return get_acl(file_of(fd)->node, name, value); }
+REPLACE(ssize_t, lgetxattr, const char *path, const char *name, void *value, size_t size) { return get_acl(node_at(path), name, value); }
 
 /* With _FORTIFY_SOURCE, the product may call these instead. Further arguments are sizes, which can be ignored. */
 #define FORTIFIED(name, plain) extern __typeof__(plain) fortified_##plain __asm__("__wrap_" #name) __attribute__((alias("__wrap_" #plain)));

@@ -31,6 +31,7 @@ struct inode {
     bool has_new_name;         /* since the last flush of a directory */
     struct inode *durable_parent;
     char durable_name[MODEL_PATH_SIZE];
+    bool has_acl;
     uint64_t allocated; /* bytes that posix_fallocate has added */
 };
 

@@ -22,6 +22,8 @@
 #define MODEL_DISKS 3
 #define MODEL_SIZE_MAX 32768 /* of a file of a user */
 #define MODEL_USER 1000
+#define MODEL_SHARED_GROUP 3000 /* The user is a member, but its own group has its number. */
+#define MODEL_FOREIGN_GROUP 4000
 #define MODEL_NO_OWNER UINT32_MAX /* A listing then shows all metadata of a stored file. */
 
 /* A regular file, as a user sees it. Each save has a content of its own, which is a number. */
@@ -31,6 +33,9 @@ struct model_file {
     uint64_t size, mtime_ns;
     uint32_t mode, owner;
     bool is_durable;
+    /* Of a disk. An ACL lets one further user read and write, and grants the file's group nothing. */
+    uint32_t group;
+    bool has_acl;
 };
 
 struct model_listing {
@@ -77,7 +82,15 @@ void model_before_move(const char *path);
 
 void oracle_bookmark_failed(void);
 void oracle_write(const struct model_side *side, const struct model_file *file);
+void oracle_exchange(const struct model_file *old, const struct model_file *replacement); /* on a disk */
 void oracle_destroy(const struct model_side *side, const struct model_file *old, const struct model_file *replacement);
+
+/* ---- access.c, for both worlds ---- */
+
+/* A user gives a file of the selected disk another group, or an ACL. */
+void access_restrict(const struct model_file *file);
+/* Fails if a replacement on a disk grants a group more than the old file has. */
+void access_check(const struct model_file *old, const struct model_file *replacement);
 
 /* ---- disk.c ---- */
 
@@ -95,6 +108,7 @@ void disk_reset(struct disk_shape shape);
 void disk_cut_power(void);
 /* Leaves an empty directory in place of the disk at "/data" or at MODEL_MOUNT, or brings that disk back. */
 void disk_set_away(const char *path, bool is_away);
+void disk_set_access(const char *path, uint32_t group, bool has_acl);
 void disk_remove_state(void);
 bool disk_corrupt(const char *directory); /* its base; false: there is none */
 /* Gives a directory the birth time of a copy. */

@@ -24,6 +24,7 @@ struct path_facts {
     bool is_fresh;                 /* a user has written it in the target since the plan */
     bool has_hidden_edit;          /* in the source */
     bool has_hidden_target_edit;   /* in the target */
+    bool has_lost_group;           /* in its last replacement, so it has a narrower mode */
     bool is_held, is_held_for_now; /* for good; in this run */
     uint64_t last_copy;            /* the content that only the target has since a rollback */
 };
@@ -290,7 +291,7 @@ static bool is_beginning_of_grown_file(const struct model_file *copy) {
 }
 
 static void check_replacement(const struct model_file *old, const struct model_file *replacement) {
-    const struct path_facts *p = facts_of(old->path);
+    struct path_facts *p = facts_of(old->path);
     const bool is_incomplete = replacement->content == 0 && !is_beginning_of_grown_file(replacement);
     if ((!replacement->is_durable && !p->is_touched) || is_incomplete) {
         model_fail("%s is replaced by a file that is incomplete or not flushed", old->path);
@@ -299,6 +300,11 @@ static void check_replacement(const struct model_file *old, const struct model_f
         !o.was_disturbed) {
         model_fail("a disk without modes opens %s", old->path);
     }
+    /* Root restores the stored group and ACL instead. */
+    if (setup->target == &disk_side && setup->disk.user != 0 && !p->is_touched) {
+        access_check(old, replacement);
+    }
+    p->has_lost_group = old->group == MODEL_FOREIGN_GROUP;
     if (!setup->updates || replacement->content == old->content) {
         return;
     }
@@ -353,6 +359,10 @@ static void check_deletion(const struct model_file *old) {
     }
 }
 
+void oracle_exchange(const struct model_file *old, const struct model_file *replacement) {
+    model_fail("a one-way sync exchanges %s", old->path);
+}
+
 void oracle_destroy(const struct model_side *side, const struct model_file *old, const struct model_file *replacement) {
     check_side(side, old->path);
     if (is_temporary(old->path)) {
@@ -388,7 +398,8 @@ static void check_copy(const struct model_file *file, const struct model_file *c
     if (copy->content != file->content || !looks_equal) {
         model_fail("the copy of %s differs", file->path);
     }
-    if (!setup->disk.is_exfat && (copy->mode != file->mode || (setup->disk.user == 0 && copy->owner != file->owner))) {
+    const bool has_mode = p->has_lost_group ? (copy->mode & ~file->mode) == 0 : copy->mode == file->mode;
+    if (!setup->disk.is_exfat && (!has_mode || (setup->disk.user == 0 && copy->owner != file->owner))) {
         model_fail("the copy of %s has another mode or owner", file->path);
     }
     p->is_known = p->was_ever_known = !disk_refuses_state;

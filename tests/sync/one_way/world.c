@@ -271,6 +271,17 @@ static void harm_base(void) {
     }
 }
 
+static void restrict_access(void) {
+    struct model_listing files;
+    disk_side.list(&files);
+    for (const struct model_file *f = files.files; f < files.files + files.count; f++) {
+        if (f->content != 0 && !strstr(f->path, ".shoal-") && one_in(3)) {
+            access_restrict(f);
+            note_changes(&disk_side, &files, f->path);
+        }
+    }
+}
+
 static void prepare_round(void) {
     const bool stores = w.setup.source == &disk_side;
     model_now_ns += one_in(3) ? 0 : model_draw(100) * NS_PER_SECOND;
@@ -282,6 +293,9 @@ static void prepare_round(void) {
         upset_swarm();
     } else if (one_in(8)) {
         lose_files(one_in(3) ? 0 : 4);
+    }
+    if (!stores && !w.setup.disk.is_exfat && one_in(6)) {
+        restrict_access();
     }
     for (uint64_t i = model_draw(7); i > 0; i--) {
         act(one_in(6) ? w.setup.target : w.setup.source);

@@ -178,6 +178,12 @@ void oracle_write(const struct model_side *side, const struct model_file *file) 
     }
 }
 
+void oracle_exchange(const struct model_file *old, const struct model_file *replacement) {
+    if (!world_has_raced()) {
+        access_check(old, replacement);
+    }
+}
+
 void oracle_destroy(const struct model_side *side, const struct model_file *old, const struct model_file *replacement) {
     if (!is_of_user(old)) {
         return;
@@ -213,7 +219,9 @@ static void check_has_all(const struct model_listing *from, const struct model_l
         if (!is_of_user(f) || (is_missing && is_exfat && may_collide(f->path))) {
             continue;
         }
-        if (is_missing || copy->content != f->content || (!is_exfat && copy->mode != f->mode)) {
+        /* The folder has the narrower mode that is safe without the ACL. */
+        const bool has_mode = !is_exfat && !is_missing && !f->has_acl && !copy->has_acl;
+        if (is_missing || copy->content != f->content || (has_mode && copy->mode != f->mode)) {
             model_fail("machine %zu and the folder differ in %s", machine, f->path);
         }
     }

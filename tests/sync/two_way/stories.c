@@ -38,7 +38,12 @@ static const struct model_side *user_of(size_t side) {
 }
 
 static void save_as(size_t side, const char *path, uint64_t content, uint64_t size) {
-    struct model_file file = {"", content, size, story.time_ns, 0600, MODEL_NO_OWNER, true};
+    struct model_file file = {.content = content,
+                              .size = size,
+                              .mtime_ns = story.time_ns,
+                              .mode = 0600,
+                              .owner = MODEL_NO_OWNER,
+                              .is_durable = true};
     (void)snprintf(file.path, sizeof(file.path), "%s", path);
     model_log("a user of %zu saves %s", side, path);
     user_of(side)->save(&file, true);

@@ -41,7 +41,7 @@ struct machine {
     bool is_running, is_dead, is_full, is_away;
     const struct model_filter *filter; /* or NULL */
     struct mirror *watcher;
-    bool is_in_pass, is_scanning;
+    bool is_in_pass, is_scanning, has_raced;
     unsigned calls_left;          /* until it is killed, unless that is 0 */
     struct model_listing seen[2]; /* by its followers: of its disk, and of the folder */
     struct model_listing former;  /* the files that its users have seen */
@@ -70,6 +70,10 @@ size_t world_machine(void) {
 
 bool world_is_running(size_t machine) {
     return w.machines[machine].is_running;
+}
+
+bool world_has_raced(void) {
+    return w.machines[w.current].has_raced;
 }
 
 bool world_lacks_disk(void) {
@@ -265,6 +269,7 @@ static void act(size_t side) {
         world_list(side, before);
         if (side != FOLDER) {
             remember_files(&w.machines[side].former, before);
+            w.machines[side].has_raced = true;
         }
         change(side, before);
         oracle_user_changed(side, before);
@@ -431,6 +436,7 @@ void model_before_move(const char *path) {
     (void)snprintf(file.path, sizeof(file.path), "%s", path);
     world_list(w.current, &before);
     model_now_ns += TIME_UNIT_NS;
+    m->has_raced = true;
     save(w.current, file, false);
     oracle_user_changed(w.current, &before);
     note_visibility(false);
@@ -557,7 +563,7 @@ static int run_sync(size_t machine, bool watches, bool allows_empty) {
     }
     model_log("$ sync on %zu %s %s", machine, option, filter);
     optind = 0; /* getopt starts anew. */
-    m->is_dead = false;
+    m->is_dead = m->has_raced = false;
     m->calls_left = 0;
     m->is_running = w.is_in_engine = true;
     const int exit_code = cli_run(&command_sync, argc, argv);
@@ -624,6 +630,17 @@ static void limit_disk(void) {
     disk_restrict(limit, free_bytes);
 }
 
+static void restrict_access(void) {
+    static struct model_listing files;
+    world_list(w.current, &files);
+    model_now_ns += TIME_UNIT_NS;
+    for (const struct model_file *f = files.files; f < files.files + files.count; f++) {
+        if (is_of_user(f) && one_in(2)) {
+            access_restrict(f);
+        }
+    }
+}
+
 static void run_seed(uint64_t seed) {
     memset(&w, 0, sizeof(w));
     model_begin_seed(seed);
@@ -640,6 +657,9 @@ static void run_seed(uint64_t seed) {
             harm_machine();
         } else if (one_in(5)) {
             upset_swarm();
+        }
+        if (w.setup.sole_writer == NO_WRITER && !w.setup.disks[machine].is_exfat && one_in(8)) {
+            restrict_access();
         }
         if (w.hides && one_in(3)) {
             hide_paths();
