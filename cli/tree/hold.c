@@ -3,15 +3,14 @@
  * A hold covers the entries that the source lacks when it begins. Each stays covered until it is in the source again,
  * or the user has removed it from the target. The rest of the tree is mirrored as usual, and a loss of most of that
  * rest extends the hold. */
+#include "cli/tree/accident.h"
 #include "cli/tree/past.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
-#define LOSS_MIN 4      /* Fewer files begin a hold only if they are all. */
-#define PEAK_MS 3600000 /* A slow `rm -r` arrives in parts, which count together for this long. */
-#define MOVE_MS 60000   /* A client may move files by copying all of them first, as another mirror does. */
-#define PART_MS 60000   /* A held loss in parts has ended after a pause of this length. */
-#define SUDDEN_MS 2000  /* A loss that was found at once may be only the first part. */
+#define MOVE_MS 60000  /* A client may move files by copying all of them first, as another mirror does. */
+#define PART_MS 60000  /* A held loss in parts has ended after a pause of this length. */
+#define SUDDEN_MS 2000 /* A loss that was found at once may be only the first part. */
 #define ARRIVALS_MAX ((size_t)1 << 23)
 
 static bool holds_everything(const struct tree_past *past) {
@@ -42,7 +41,8 @@ static bool is_covered(const struct tree_past *past, const struct tree_entry *en
 /* ---- moves that span passes ---- */
 
 void hold_expire_arrivals(struct tree_past *past, uint64_t now_ms) {
-    if (now_ms - past->recent.last_arrival_ms >= MOVE_MS || now_ms - past->recent.first_arrival_ms >= PEAK_MS) {
+    if (now_ms - past->recent.last_arrival_ms >= MOVE_MS ||
+        now_ms - past->recent.first_arrival_ms >= ACCIDENT_MEMORY_MS) {
         key_set_clear(&past->recent.arrived);
     }
 }
@@ -185,50 +185,72 @@ static bool loses_disk(const struct plan_input *in) {
     return false;
 }
 
+static bool is_mirrored(const struct tree_entry *entry) {
+    return !entry->is_directory && entry->plan.taken && (entry->counterpart || !entry->plan.is_protected);
+}
+
 uint64_t hold_count_files(const struct plan_input *in) {
     uint64_t files = 0;
     for (size_t i = 0; i < in->destination->count; i++) {
-        const struct tree_entry *entry = in->destination->all[i];
-        files += !entry->is_directory && entry->plan.taken && (entry->counterpart || !entry->plan.is_protected);
+        files += is_mirrored(in->destination->all[i]);
     }
     return files;
 }
 
+/* The numbers of the plan, and of hold_count_files, without clutter. */
+struct target_counts {
+    uint64_t files, deletions, losses;
+};
+
+static struct target_counts count_target(const struct plan_input *in) {
+    struct target_counts counts = {0};
+    for (size_t i = 0; i < in->destination->count; i++) {
+        const struct tree_entry *entry = in->destination->all[i];
+        if (is_mirrored(entry) && accident_counts(entry->path)) {
+            counts.files++;
+            counts.deletions += !entry->plan.is_protected;
+            counts.losses += entry_is_lost(entry);
+        }
+    }
+    return counts;
+}
+
 /* Updates the peak and the allowance. */
-static void measure_target(const struct plan_input *in, const struct tree_plan *plan) {
+static void measure_target(const struct plan_input *in, struct target_counts counts) {
     struct recent_passes *recent = &in->past->recent;
-    const uint64_t files = hold_count_files(in);
-    CHECK(files >= plan->deletions && plan->deletions >= plan->losses);
-    const uint64_t staying = files - plan->deletions;
-    const uint64_t unmoved = staying + plan->losses; /* The target may have a moved file twice. */
-    if (unmoved >= recent->peak || in->past->now_ms - recent->peak_ms >= PEAK_MS) {
+    const uint64_t staying = counts.files - counts.deletions;
+    const uint64_t unmoved = staying + counts.losses; /* The target may have a moved file twice. */
+    if (unmoved >= recent->peak || in->past->now_ms - recent->peak_ms >= ACCIDENT_MEMORY_MS) {
         recent->peak = unmoved;
         recent->peak_ms = in->past->now_ms;
     }
     recent->allowance = recent->gradual_until_ms > 0 ? 0 : staying - MIN(staying, (recent->peak + 1) / 2);
 }
 
-static bool loses_most(uint64_t peak, uint64_t files, uint64_t losses) {
-    const uint64_t left = files - losses;
-    const uint64_t lost = MAX(peak, files) - left;
-    return losses > 0 && lost > left && (lost >= LOSS_MIN || left == 0);
+static bool loses_most(uint64_t peak, struct target_counts counts) {
+    const uint64_t left = counts.files - counts.losses;
+    return counts.losses > 0 && (left == 0 || accident_takes_most(MAX(peak, counts.files) - left, left));
+}
+
+static bool is_sudden_loss(const struct plan_input *in, struct target_counts counts) {
+    return loses_most(0, counts) || loses_disk(in);
 }
 
 bool hold_is_due(const struct plan_input *in, const struct tree_plan *plan) {
-    return loses_most(0, hold_count_files(in), plan->losses) || loses_disk(in);
+    return plan->losses > 0 && is_sudden_loss(in, count_target(in));
 }
 
 /* Returns whether the losses of the plan must be held. An `rm -r` goes on after its hold has begun. It would
  * otherwise take half of the rest, again and again. */
-static bool note_loss(const struct plan_input *in, const struct tree_plan *plan) {
+static bool note_loss(const struct plan_input *in, struct target_counts counts) {
     struct recent_passes *recent = &in->past->recent;
-    const uint64_t files = hold_count_files(in), left = files - plan->losses;
-    if (recent->gradual_until_ms > 0 && plan->losses > 0 && left + LOSS_MIN <= recent->gradual_left) {
+    const uint64_t left = counts.files - counts.losses;
+    if (recent->gradual_until_ms > 0 && counts.losses > 0 && left + ACCIDENT_FILES_MIN <= recent->gradual_left) {
         recent->gradual_until_ms = in->past->now_ms + PART_MS;
         return true;
     }
-    const bool is_sudden = hold_is_due(in, plan);
-    if (!is_sudden && !loses_most(recent->peak, files, plan->losses)) {
+    const bool is_sudden = is_sudden_loss(in, counts);
+    if (!is_sudden && !loses_most(recent->peak, counts)) {
         return false;
     }
     recent->gradual_left = left;
@@ -255,12 +277,13 @@ static void continue_hold(const struct plan_input *in, struct tree_plan *plan) {
 }
 
 static void review_whole(const struct plan_input *in, struct tree_plan *plan) {
-    measure_target(in, plan);
-    const bool is_half_restored = plan->losses >= LOSS_MIN && stamps_show_restore(in, plan);
-    if (is_half_restored || note_loss(in, plan)) {
+    const struct target_counts counts = count_target(in);
+    measure_target(in, counts);
+    const bool is_half_restored = counts.losses >= ACCIDENT_FILES_MIN && stamps_show_restore(in, plan);
+    if (is_half_restored || note_loss(in, counts)) {
         cover_missing(in, plan);
         plan_hold(in, plan, is_covered);
-        measure_target(in, plan);
+        measure_target(in, count_target(in));
     }
 }
 
@@ -281,10 +304,13 @@ void hold_decide(const struct plan_input *in, struct tree_plan *plan) {
 }
 
 /* Otherwise the first deletion after a first copy would need a whole pass, only to count the files. */
-void hold_record(const struct plan_input *in, uint64_t copied_files) {
+void hold_record(const struct plan_input *in) {
     struct recent_passes *recent = &in->past->recent;
-    if (is_first_copy(in) && recent->peak == 0) {
-        recent->peak = copied_files;
-        recent->allowance = copied_files / 2;
+    if (!in->past->is_mirror || !is_first_copy(in) || recent->peak > 0) {
+        return;
     }
+    for (size_t i = 0; i < in->source->count; i++) {
+        recent->peak += in->source->all[i]->run.is_transferred && accident_counts(in->source->all[i]->path);
+    }
+    recent->allowance = recent->peak / 2;
 }

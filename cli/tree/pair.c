@@ -290,7 +290,7 @@ void pair_planned(struct tree_pair *pair, struct transfer *t) {
 void pair_applied(struct tree_pair *pair, struct transfer *t) {
     const struct plan_input input = transfer_plan_input(t);
     stamps_record(&input);
-    hold_record(&input, t->progress.files);
+    hold_record(&input);
     if (t->gave_up == CLI_DONE) {
         pending_loss_record(&input);
     }

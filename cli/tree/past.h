@@ -57,7 +57,7 @@ void hold_expire_arrivals(struct tree_past *past, uint64_t now_ms);
 bool hold_needs_whole(const struct plan_input *in, bool is_complete);
 void hold_mark_arrivals(const struct plan_input *in);
 void hold_decide(const struct plan_input *in, struct tree_plan *plan);
-void hold_record(const struct plan_input *in, uint64_t copied_files); /* after the actions */
+void hold_record(const struct plan_input *in); /* after the actions */
 /* For a whole plan: the mirrored files of the target without the held ones; and whether it loses most, or a disk. */
 uint64_t hold_count_files(const struct plan_input *in);
 bool hold_is_due(const struct plan_input *in, const struct tree_plan *plan);

@@ -1,9 +1,9 @@
 /* Counts the agreed rows as they change, so that the cost of a deletion does not grow with the tree. Pure. */
 #include <stdlib.h>
 
+#include "cli/tree/accident.h"
 #include "cli/twoway/rows_internal.h"
 #include "crypto/check.h"
-#include "node/base/clutter.h"
 #include "node/base/codec.h"
 
 #define SLOTS_MIN 64
@@ -73,7 +73,7 @@ static void count_row(struct base_index *index, enum base_kind kind, const uint8
     if (row.is_held) {
         census->counts.held += (uint64_t)change;
     } else if (!path.is_directory) {
-        census->counts.files += clutter_is_path(path.path) ? 0 : (uint64_t)change;
+        census->counts.files += accident_counts(path.path) ? (uint64_t)change : 0;
         count_content(census, census_content_key(&row.digest), change);
     }
 }

@@ -2,14 +2,12 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cli/tree/accident.h"
 #include "cli/tree/file_time.h"
 #include "cli/twoway/merge_internal.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/clutter.h"
-
-#define LOSS_MIN 4        /* Fewer files begin a hold only if they are all. */
-#define MEMORY_MS 3600000 /* A slow `rm -r` arrives in parts, which count together for this long. */
 
 struct deletion {
     uint64_t content;
@@ -33,7 +31,8 @@ struct judgement {
     struct key_set unnamed_contents;          /* of those that wait for a stored name */
     uint64_t left, created, held;             /* files that stay; those of them that are new; older holds */
     uint64_t losses, moves;
-    bool is_blind; /* any file may have moved into a corrupt directory of the other side */
+    uint64_t counted_losses; /* without clutter */
+    bool is_blind;           /* any file may have moved into a corrupt directory of the other side */
 };
 
 static bool is_deletion(const struct merge_item *item) {
@@ -93,7 +92,7 @@ static void note_survivor(struct judgement *j, const char *path, const struct di
     if (first) {
         note_moves(j, first, 1);
     }
-    j->left += !clutter_is_path(path);
+    j->left += accident_counts(path);
 }
 
 /* The files of the base stay, unless they are held, or are deleted from either side. */
@@ -112,7 +111,7 @@ static void note_rows(struct judgement *j) {
         if (first) {
             first->doomed++;
         }
-        j->left -= !clutter_is_path(path);
+        j->left -= accident_counts(path);
     }
     for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
         if (d == find_content(j, d->content)) {
@@ -196,17 +195,18 @@ static bool is_early(struct judgement *j, const struct deletion *d, struct key_s
 static bool is_accident(const struct judgement *j, struct loss_memory *memory, uint64_t now_ms) {
     const struct merge_options *options = &j->merge->options;
     const uint64_t old_left = j->left - MIN(j->left, saturating_sub(j->created, j->moves));
-    if (memory->since_ms == 0 || now_ms - memory->since_ms >= MEMORY_MS || (memory->was_held && j->held == 0)) {
+    if (memory->since_ms == 0 || now_ms - memory->since_ms >= ACCIDENT_MEMORY_MS ||
+        (memory->was_held && j->held == 0)) {
         *memory = (struct loss_memory){.since_ms = now_ms};
     }
-    memory->peak = MAX(memory->peak, old_left + j->losses);
-    memory->lost += j->losses;
+    memory->peak = MAX(memory->peak, old_left + j->counted_losses);
+    memory->lost += j->counted_losses;
     const uint64_t lost = MIN(memory->lost, memory->peak - old_left);
     if (j->losses == 0 || options->allows_empty) {
         return false;
     }
     const bool may_be_lost = j->merge->may_hide_losses && j->step == STEP_TRASH;
-    const bool are_most = lost >= LOSS_MIN && lost > old_left;
+    const bool are_most = j->counted_losses > 0 && accident_takes_most(lost, old_left);
     return j->left == 0 || (options->holds && (are_most || may_be_lost));
 }
 
@@ -257,6 +257,7 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
             d->item->step = STEP_HOLD;
         } else if (!d->is_moved) {
             j->losses++;
+            j->counted_losses += accident_counts(item_entry(d->item)->path);
         }
     }
 

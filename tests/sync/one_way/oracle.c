@@ -220,18 +220,19 @@ static bool is_lost(const struct model_file *copy) {
 /* A plan that finds most files lost must hold them, and so must the first after the source's root was missing. */
 void oracle_planned(bool is_partial) {
     struct model_listing target;
-    size_t lost = 0;
+    size_t lost = 0, files = 0;
     setup->target->list(&target);
     o.has_plan = true;
     for (size_t i = 0; i < target.count; i++) {
         const char *path = target.files[i].path;
         const bool may_be_covered = strcmp(path, "d") == 0 || strcmp(path, "d/g") == 0; /* as a held directory */
         struct path_facts *p = facts_of(path);
-        lost += is_lost(&target.files[i]) && p->was_planned && !p->was_missing && !may_be_covered;
+        lost += is_lost(&target.files[i]) && p->was_planned && !p->was_missing && !may_be_covered && !is_clutter(path);
+        files += !is_clutter(path);
         p->was_missing |= !p->was_present;
     }
     o.target_changes = is_partial ? o.target_changes : 0;
-    const bool is_due = o.saw_no_root || (lost >= LOSS_MIN && 2 * lost > target.count + o.target_changes);
+    const bool is_due = o.saw_no_root || (lost >= LOSS_MIN && 2 * lost > files + o.target_changes);
     for (size_t i = 0; setup->holds && is_due && !o.was_disturbed && i < target.count; i++) {
         if (is_lost(&target.files[i])) {
             facts_of(target.files[i].path)->is_held_for_now = true;

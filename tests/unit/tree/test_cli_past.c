@@ -1,5 +1,6 @@
 /* The rules of a sync that tests/sync cannot reach: those of slow losses, other swarms and prefixes, and the files of
- * the base. Each file of a tree is one letter; a capital one has the content of the small one. */
+ * the base. Each file of a tree is one letter; a capital one has the content of the small one. A
+ * digit is a thumbnail. */
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +30,9 @@ struct sync_case {
 static void list(const char *letters, bool is_stored, struct tree_entries *out) {
     entries_release(out);
     for (; *letters != '\0'; letters++) {
-        struct tree_entry *entry = entries_add(out, (const char[]){*letters, '\0'}, false);
+        char path[16];
+        (void)snprintf(path, sizeof(path), isdigit(*letters) ? "@eaDir/%c" : "%c", *letters);
+        struct tree_entry *entry = entries_add(out, path, false);
         entry->metadata = (struct file_metadata){.mode = S_IFREG | 0644, .mtime_ns = (uint64_t)tolower(*letters)};
         entry->content = entry->metadata.mtime_ns;
         entry->has_digest = true;
@@ -94,6 +97,29 @@ TEST(a_loss_in_parts_is_held_once_it_has_taken_most_files) {
     assert_string_equal(run(&c, "abcdefghijklmn", "abcdefghijklmnopqrst"), "opqrst");
     assert_string_equal(run(&c, "abcdefghijkl", "abcdefghijklmn"), "");
     assert_string_equal(run(&c, "abcdefgh", "abcdefghijklmn"), "");
+    end(&c);
+}
+
+TEST(thumbnails_neither_prevent_nor_cause_a_hold) {
+    struct sync_case c;
+    begin(&c, PLAN_STORE, true);
+    assert_string_equal(run(&c, "abcde", "abcdef0123456789"), "@@@@@@@@@@f");
+    end(&c);
+    begin(&c, PLAN_STORE, true);
+    assert_string_equal(run(&c, "a0123456789", "abcdef0123456789"), "");
+    end(&c);
+}
+
+TEST(thumbnails_in_a_first_copy_allow_no_further_deletions) {
+    struct sync_case c;
+    begin(&c, PLAN_STORE, true);
+    (void)run(&c, "abcdef0123456789", "");
+    for (size_t i = 0; i < c.source.count; i++) {
+        c.source.all[i]->run.is_transferred = !c.source.all[i]->is_directory;
+    }
+    hold_record(&c.input);
+    prepare(&c, "", "abcd");
+    assert_true(hold_needs_whole(&c.input, true));
     end(&c);
 }
 

@@ -1,5 +1,5 @@
 /* The rules of a two-way sync that its seeds do not judge: holds, the order of a move, modes and names. Each file is
- * one letter; a capital one has the content of the small one. */
+ * one letter; a capital one has the content of the small one. A digit is clutter. */
 #include <ctype.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -28,7 +28,9 @@ struct merge_case {
 static void list(struct merge_case *c, enum side side, const char *letters) {
     entries_release(&c->listings[side]);
     for (; *letters != '\0'; letters++) {
-        struct tree_entry *entry = entries_add(&c->listings[side], (const char[]){*letters, '\0'}, false);
+        char path[16];
+        (void)snprintf(path, sizeof(path), isdigit(*letters) ? "._%c" : "%c", *letters);
+        struct tree_entry *entry = entries_add(&c->listings[side], path, false);
         entry->metadata.mode = S_IFREG | c->modes[side];
         entry->size = entry->digest.bytes[0] = (uint8_t)tolower(*letters);
         entry->has_digest = true;
@@ -103,6 +105,16 @@ TEST(a_slow_loss_counts_as_one_but_temporary_files_do_not) {
         assert_string_equal(run(&c, "abx", "ab"), "");
         assert_string_equal(run(&c, "ab", "abx"), "x");
     }
+    end(&c);
+}
+
+TEST(clutter_neither_prevents_nor_causes_a_hold) {
+    struct merge_case c;
+    begin(&c, "abcdef0123456789");
+    assert_string_equal(run(&c, "abcde", "abcdef0123456789"), "..........f");
+    end(&c);
+    begin(&c, "abcdef0123456789");
+    assert_string_equal(run(&c, "a0123456789", "abcdef0123456789"), "");
     end(&c);
 }
 
