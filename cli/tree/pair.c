@@ -262,6 +262,25 @@ static void warn_of_other_writers(const struct tree_pair *pair, const struct tra
     }
 }
 
+/* An edit of an encrypted container looks like a file that has rotted, and only the user can tell which it is. */
+static void warn_of_hidden_edits(const struct transfer *t) {
+    if (t->options->plan.direction != PLAN_STORE || t->options->quiet || isatty(STDERR_FILENO) != 1) {
+        return;
+    }
+    for (const struct plan_action *action = t->plan.actions; action < t->plan.actions + t->plan.count; action++) {
+        const struct tree_entry *entry = action->entry, *copy = entry->counterpart;
+        if (action->kind != ACTION_TRANSFER || !copy || !entry->has_digest || !copy->has_digest) {
+            continue;
+        }
+        const bool looks_equal = entry->size == copy->size && entries_have_same_time(copy, entry);
+        if (looks_equal && !digest_equal(&entry->digest, &copy->digest)) {
+            cli_warning("%s/%s differs from its copy, although its size and time do not; if no program has edited it, "
+                        "it is corrupt, and 'shoal undo' brings the copy back",
+                        t->from, entry->path);
+        }
+    }
+}
+
 void pair_planned(struct tree_pair *pair, struct transfer *t) {
     const struct plan_input input = transfer_plan_input(t);
     const bool deletes = t->options->plan.delete_extra && plan_may_delete(&t->plan, true);
@@ -279,6 +298,7 @@ void pair_planned(struct tree_pair *pair, struct transfer *t) {
                     "--hold keeps the files after such a loss, and --no-hold omits this warning",
                     t->from, t->plan.losses, hold_count_files(&input), t->to);
     }
+    warn_of_hidden_edits(t);
     if (pair->past.is_mirror && plan_keeps_names(&t->options->plan)) {
         warn_of_other_writers(pair, t);
     }

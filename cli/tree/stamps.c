@@ -6,6 +6,10 @@
 #include "cli/tree/past.h"
 #include "node/base/time_units.h"
 
+#define FEW_IMAGES 3
+#define SECTOR_SIZE 512
+#define IMAGE_SIZE_MIN (256 * 1024) /* VeraCrypt's smallest container is a little larger. */
+
 struct stamp_pair {
     struct file_stamp source, copy; /* all zeros if one is unknown */
     uint8_t is_kept;                /* They differ, and --update has kept the copy. */
@@ -17,6 +21,10 @@ static struct file_stamp entry_stamp(const struct tree_entry *entry) {
 
 static enum base_kind stamps_of(const struct tree_past *past) {
     return past->is_mirror ? BASE_MIRROR_STAMPS : BASE_STAMPS;
+}
+
+static void record(struct tree_past *past, uint64_t key, struct stamp_pair row) {
+    base_put(&past->base, stamps_of(past), key, &row, sizeof(row));
 }
 
 static bool is_known(struct file_stamp stamp) {
@@ -76,8 +84,62 @@ static enum entry_history find_history(const struct plan_input *in, const struct
     return own;
 }
 
+/* ---- new links ---- */
+
+enum link_history { LINKS_UNKNOWN, LINKS_SAME, LINKS_NEW_CTIME };
+
+static enum link_history history_of_links(const struct tree_past *past, const struct tree_entry *entry,
+                                          struct stamp_pair *ret_row) {
+    if (entry->is_directory || entry->link_count <= 1 || !entry->counterpart) {
+        return LINKS_UNKNOWN;
+    }
+    if (!base_get(&past->base, stamps_of(past), base_path_key(entry->path), ret_row, sizeof(*ret_row))) {
+        return LINKS_UNKNOWN;
+    }
+    if (matches(past, ret_row->source, entry)) {
+        return LINKS_SAME;
+    }
+    return get_u64(ret_row->source.bytes) == entry->inode ? LINKS_NEW_CTIME : LINKS_UNKNOWN;
+}
+
+static bool may_be_disk_image(const struct tree_entry *entry) {
+    return entry->size >= IMAGE_SIZE_MIN && entry->size % SECTOR_SIZE == 0;
+}
+
+static bool are_most(uint64_t part, uint64_t all) {
+    return part > 1 && part > all / 2;
+}
+
+/* A snapshot with `cp -al` changes the ctime of every file, and rotation keeps the number of links. So a new ctime of
+ * most linked files shows no edit. It may hide one, so disk images are still compared, unless their size is usual. */
+static void accept_new_links(const struct plan_input *in) {
+    uint64_t linked = 0, changed = 0, images = 0;
+    struct stamp_pair row;
+    for (size_t i = 0; i < in->source->count; i++) {
+        const enum link_history history = history_of_links(in->past, in->source->all[i], &row);
+        linked += history != LINKS_UNKNOWN;
+        changed += history == LINKS_NEW_CTIME;
+        images += history == LINKS_NEW_CTIME && may_be_disk_image(in->source->all[i]);
+    }
+    if (!are_most(changed, linked)) {
+        return;
+    }
+    const bool is_size_usual = images > FEW_IMAGES && are_most(images, changed);
+    for (size_t i = 0; i < in->source->count; i++) {
+        const struct tree_entry *entry = in->source->all[i];
+        const bool must_compare = may_be_disk_image(entry) && !is_size_usual;
+        if (!must_compare && history_of_links(in->past, entry, &row) == LINKS_NEW_CTIME) {
+            row.source = entry_stamp(entry);
+            record(in->past, base_path_key(entry->path), row);
+        }
+    }
+}
+
+/* ---- a run ---- */
+
 void stamps_mark(const struct plan_input *in) {
     plan_pair(in);
+    accept_new_links(in);
     for (size_t i = 0; in->past->has_stamps && i < in->source->count; i++) {
         struct tree_entry *entry = in->source->all[i];
         if (!entry->is_directory && entry->counterpart) {
@@ -127,10 +189,6 @@ static bool is_settled(const struct tree_entry *entry) {
         return false;
     }
     return !entry->plan.blocked || entry->history == HISTORY_KEPT_COPY;
-}
-
-static void record(struct tree_past *past, uint64_t key, struct stamp_pair row) {
-    base_put(&past->base, stamps_of(past), key, &row, sizeof(row));
 }
 
 /* Any other row stays as it is, so a file that has failed is compared again. */

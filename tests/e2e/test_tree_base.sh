@@ -35,6 +35,25 @@ syncs "--update keeps such an edit in the target" '.fetched == 0 and .newer == 1
 syncs "a run without it repairs the target" '.fetched == 1' --back out data/
 expect 0 "the trees are equal" diff -r in out
 
+mkdir linked
+for i in 1 2 3 4 5; do echo "good $i" >"linked/$i"; done
+random_file linked/container 262144
+must sync linked snapshots/
+cp -al linked daily.0
+edit_unseen linked/1 'rot! 1'
+cp -al linked daily.1
+syncs "new links are no edits" '.stored == 0' linked snapshots/
+touch -r linked/container reference
+echo edit | dd of=linked/container conv=notrunc status=none
+touch -r reference linked/container
+rm -r daily.0
+cp -al linked daily.2
+syncs "but they hide no edit of a container" '.stored == 1' linked snapshots/
+edit_unseen linked/2 'edit 2'
+edit_unseen linked/3 'edit 3'
+SHELL=/bin/sh script -qec "'$SHOAL' sync -d 1 linked snapshots/" /dev/null </dev/null >terminal
+expect 0 "a terminal names each later edit of a linked file" [ "$(grep -c 'linked/[23] differs from its copy' terminal)" -eq 2 ]
+
 for i in 1 2 3 4; do echo "monday $i" | must put - "days/monday/part-$i"; done
 syncs "objects without a mode" '.fetched == 4' --back days days/
 must sync --back held days/

@@ -163,6 +163,34 @@ TEST(a_source_that_is_being_restored_is_held) {
     end(&c);
 }
 
+/* Returns how many linked files with this ctime the run compares. */
+static size_t count_compared(struct sync_case *c, const char *files, uint64_t size, uint64_t ctime_ns) {
+    size_t count = 0;
+    prepare(c, files, files);
+    for (size_t i = 1; i < c->source.count; i++) {
+        c->source.all[i]->size = c->target.all[i]->size = size;
+        c->source.all[i]->inode = i;
+        c->source.all[i]->link_count = 2;
+        c->source.all[i]->ctime_ns = ctime_ns;
+    }
+    (void)decide(c);
+    for (size_t i = 1; i < c->source.count; i++) {
+        count += c->source.all[i]->hints.is_marked;
+    }
+    return count;
+}
+
+TEST(new_links_are_no_edits_even_if_all_files_have_round_sizes_but_a_few_images_are_compared) {
+    struct sync_case c;
+    begin(&c, PLAN_STORE, false);
+    (void)count_compared(&c, "abcd", 1 << 20, 1);
+    assert_int_equal(count_compared(&c, "abcd", 1 << 20, 2), 0);
+    assert_int_equal(count_compared(&c, "abc", 1 << 20, 3), 3);
+    assert_int_equal(count_compared(&c, "abc", 1000, 4), 0);
+    assert_int_equal(count_compared(&c, "a", 1000, 5), 1);
+    end(&c);
+}
+
 TEST(a_new_mirror_takes_no_source_for_restored) {
     struct sync_case c;
     begin(&c, PLAN_STORE, true);
