@@ -7,6 +7,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/mirror/internal.h"
 #include "cli/term/connect.h"
+#include "cli/term/losses.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 
@@ -70,34 +71,29 @@ static bool must_halt(const struct mirror *mirror, bool is_replaced) {
     return is_replaced && (mirror->pair.past.loss.stamp == 0 || mirror->options->bucket.updates);
 }
 
-/* Moves the cursor to the present. The follower takes the changes, with a cursor of its own. */
-static int advance_cursor(struct mirror *mirror, struct shoal *source) {
+/* The follower takes the changes, with a cursor of its own. */
+static int check_cursor(struct mirror *mirror, struct shoal *source) {
     struct mirror_source_id *known = &mirror->source_id;
-    struct shoal_changed_page last = {.cursor = known->cursor, .more = true};
-    while (last.more && !last.is_replaced) {
-        const struct shoal_changed_page *page;
-        struct shoal_op *op = shoal_changed_since(source, mirror->source->root, &last.cursor);
-        const int exit_code = cli_report(op, shoal_changed_result(op, &page));
-        if (exit_code == CLI_DONE) {
-            last = *page;
-        }
-        shoal_op_free(op);
-        TRY(exit_code);
+    struct shoal_cursor cursor = known->cursor;
+    bool is_replaced = false;
+    const int exit_code = losses_advance_cursor(source, mirror->source->root, &cursor, &is_replaced);
+    if (exit_code != CLI_DONE && !is_replaced) {
+        return exit_code;
     }
     pair_read_losses(&mirror->pair, source);
     if (mirror->pair.past.loss.is_new) {
         mirror_mark(mirror, MARK_TREE, "");
     }
-    if (must_halt(mirror, last.is_replaced)) {
+    if (must_halt(mirror, is_replaced)) {
         base_put(&mirror->pair.past.base, BASE_HALT, get_u64(known->id.bytes), "", 0);
         (void)pair_save(&mirror->pair); /* `remember` has warned of a file that cannot be written. */
         halt_this_run(mirror, &known->id);
         return CLI_FAILED;
     }
     mirror->pair.is_rolled_back = false;
-    known->cursor = last.cursor;
+    known->cursor = cursor;
     base_put(&mirror->pair.past.base, BASE_CURSOR, get_u64(known->id.bytes), &known->cursor, sizeof(known->cursor));
-    return CLI_DONE;
+    return exit_code;
 }
 
 int mirror_source_check(void *ctx, struct shoal *source) {
@@ -118,7 +114,7 @@ int mirror_source_check(void *ctx, struct shoal *source) {
     if (mirror->is_halted) {
         return CLI_FAILED;
     }
-    TRY(advance_cursor(mirror, source));
+    TRY(check_cursor(mirror, source));
     if (known->state != SOURCE_ID_SETTLED) {
         remember(mirror);
     }

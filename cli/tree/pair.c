@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,13 +11,11 @@
 #include "cli/term/losses.h"
 #include "cli/tree/base_file.h"
 #include "cli/tree/file_time.h"
+#include "cli/tree/tick.h"
 #include "cli/tree/timed_listing.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "node/base/time_units.h"
 #include "node/system/system.h"
-
-#define TICK_MS 20 /* twice the longest tick of the clock that dates files */
 
 void pair_open(struct tree_pair *pair, struct pair_mode mode, struct tree_options *options, const struct tree *source,
                const struct tree *target) {
@@ -149,16 +146,12 @@ static bool heeds_losses(const struct tree_pair *pair) {
     return pair->source->swarm && (pair->options->plan.delete_extra || !is_way_back);
 }
 
-/* A second write in the same tick would not change the stamp, so no file is read before its tick has ended. */
 static void await_end_of_tick(const struct tree_entries *source) {
-    const uint64_t now_ms = sys_wall_ms();
+    uint64_t left_ms = 0;
     for (size_t i = 0; i < source->count; i++) {
-        const uint64_t changed_ms = source->all[i]->ctime_ns / NS_PER_MS;
-        if (changed_ms + TICK_MS > now_ms && changed_ms <= now_ms) {
-            (void)poll(NULL, 0, TICK_MS);
-            return;
-        }
+        left_ms = MAX(left_ms, tick_left_for_file_ms(&(const struct volume){0}, source->all[i]));
     }
+    tick_await(left_ms);
 }
 
 void pair_listed(struct tree_pair *pair, struct transfer *t) {
@@ -171,7 +164,9 @@ void pair_listed(struct tree_pair *pair, struct transfer *t) {
     }
     pair->past.loss.time_ms = read_last_loss_ms(pair, t->source_side.shoal);
     pair->past.now_ms = sys_boot_ms();
-    await_end_of_tick(&t->source);
+    if (!pair->source->swarm) {
+        await_end_of_tick(&t->source);
+    }
     stamps_mark(&input);
     hold_mark_arrivals(&input);
 }

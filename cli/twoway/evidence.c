@@ -70,23 +70,13 @@ static int move_bookmark(struct two_way_pass *pass, struct shoal_bookmark_token 
     return use_bookmark(pass, SHOAL_BOOKMARK_MOVE, token);
 }
 
-static int advance_cursor(struct two_way_pass *pass, struct shoal_cursor *cursor) {
-    struct shoal_changed_page last = {.cursor = *cursor, .more = true};
-    while (last.more) {
-        const struct shoal_changed_page *page;
-        struct shoal_op *op = shoal_changed_since(pass->up.target_side.shoal, pass->up.to, &last.cursor);
-        const int exit_code = cli_report(op, shoal_changed_result(op, &page));
-        if (exit_code == CLI_DONE) {
-            last = *page;
-        }
-        shoal_op_free(op);
-        TRY(exit_code);
-        if (last.is_replaced) {
-            doubt(pass, "the swarm has been rescued, restored or rolled back");
-        }
+static int check_cursor(struct two_way_pass *pass, struct shoal_cursor *cursor) {
+    bool is_replaced = false;
+    const int exit_code = losses_advance_cursor(pass->up.target_side.shoal, pass->up.to, cursor, &is_replaced);
+    if (is_replaced) {
+        doubt(pass, "the swarm has been rescued, restored or rolled back");
     }
-    *cursor = last.cursor;
-    return CLI_DONE;
+    return exit_code;
 }
 
 struct event_reading {
@@ -147,7 +137,7 @@ int evidence_check(struct two_way_pass *pass, uint64_t connections) {
     struct evidence e = load(&sync->base);
     TRY(check_swarm(pass, &e));
     TRY(move_bookmark(pass, &e.bookmark));
-    TRY(advance_cursor(pass, &e.cursor));
+    TRY(check_cursor(pass, &e.cursor));
     TRY(read_losses(pass, &e));
     store(&sync->base, &e);
     if (sync->is_copy) {

@@ -107,7 +107,6 @@ int read_contents(struct two_way_pass *pass);
 int read_flush_directories(struct two_way_pass *pass);
 uint64_t read_stamp(const struct volume *volume, const struct stat *st);
 bool read_is_as_listed(const struct two_way_pass *pass, const struct merge_item *item, const struct stat *st);
-bool read_is_young(const struct volume *volume, uint64_t time_ns);
 
 /* local.c. These set the state of their item. A slot is a name in HOME_SWAP. */
 void local_name_slot(const struct merge_item *item, char out[SLOT_NAME_SIZE]);

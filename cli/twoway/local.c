@@ -15,6 +15,7 @@
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/scan.h"
+#include "cli/tree/tick.h"
 #include "cli/twoway/internal.h"
 #include "crypto/check.h"
 #include "node/base/time_units.h"
@@ -295,7 +296,7 @@ static void stamp_download(const struct two_way_pass *pass, struct merge_item *i
     const bool is_same_inode = st.st_ino == written->st_ino || volume->basis != VOLUME_NATIVE;
     const bool is_as_written = is_same_inode && st.st_size == written->st_size && st.st_mode == written->st_mode &&
                                metadata_time_of(&st.st_mtim) == item->local_time_ns;
-    if (is_as_written && !read_is_young(volume, item->local_time_ns)) {
+    if (is_as_written && tick_left_ms(volume, item->local_time_ns) == 0) {
         item->stamp[SIDE_LOCAL] = read_stamp(volume, &st);
     }
 }

@@ -1,6 +1,5 @@
 /* Lists both sides, and reads the content of the files that the base does not know. */
 #include <errno.h>
-#include <poll.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -9,13 +8,11 @@
 #include "cli/tree/remote_index.h"
 #include "cli/tree/scan.h"
 #include "cli/tree/secret_file.h"
+#include "cli/tree/tick.h"
 #include "cli/twoway/internal.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "node/base/time_units.h"
 #include "node/system/system.h"
-
-#define TICK_MS 20 /* twice the longest tick of the clock that dates files */
 
 /* ---- listings ---------------------------------------------------------------------------------------------------- */
 
@@ -90,29 +87,14 @@ bool read_is_as_listed(const struct two_way_pass *pass, const struct merge_item 
     return item->stamp[SIDE_LOCAL] == read_stamp(&pass->merge.volume, st);
 }
 
-/* Returns the time for which a further write could get this same time. Some systems round up. */
-static uint64_t youth_ms(const struct volume *volume, uint64_t time_ns) {
-    const uint64_t unit_ms = TICK_MS + volume->time_unit_ns / NS_PER_MS;
-    const uint64_t time_ms = time_ns / NS_PER_MS, now_ms = sys_wall_ms();
-    return time_ms > now_ms + unit_ms ? 0 : saturating_sub(time_ms + unit_ms, now_ms);
-}
-
-bool read_is_young(const struct volume *volume, uint64_t time_ns) {
-    return youth_ms(volume, time_ns) > 0;
-}
-
 static void await_end_of_tick(const struct two_way_pass *pass) {
-    uint64_t wait_ms = 0;
+    uint64_t left_ms = 0;
     EACH_ITEM(item, pass) {
-        const struct tree_entry *local = item->entry[SIDE_LOCAL];
         if (item->state == ITEM_OPEN && item->must_read) {
-            wait_ms = MAX(wait_ms, youth_ms(&pass->merge.volume, local->ctime_ns));
-            wait_ms = MAX(wait_ms, youth_ms(&pass->merge.volume, local->metadata.mtime_ns));
+            left_ms = MAX(left_ms, tick_left_for_file_ms(&pass->merge.volume, item->entry[SIDE_LOCAL]));
         }
     }
-    if (wait_ms > 0) {
-        (void)poll(NULL, 0, (int)wait_ms);
-    }
+    tick_await(left_ms);
 }
 
 /* Without the flush, a power cut could bring back older content, which would look like an edit. Returns an errno. */
