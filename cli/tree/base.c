@@ -7,7 +7,9 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/minmax.h"
+#include "crypto/prefix.h"
 
+#define BASE_FOLDER_PATH "shoal/mirrors/"
 #define RECORD_HEAD 11
 #define DROPPED UINT16_MAX /* in place of a size */
 #define CHAINS_MIN 16
@@ -83,6 +85,16 @@ uint64_t base_path_key(const char *path) {
     struct digest digest;
     digest_of(path, strlen(path), &digest);
     return get_u64(digest.bytes);
+}
+
+bool base_path_is_base(const char *path) {
+    const char *folder = strstr(path, BASE_FOLDER_PATH);
+    if (!folder) {
+        return false;
+    }
+    const char *name = folder + strlen(BASE_FOLDER_PATH);
+    const size_t digits = strspn(name, "0123456789abcdef");
+    return digits == 2 * (size_t)DIGEST_SIZE && starts_with(name + digits, BASE_SUFFIX);
 }
 
 static struct base_row *find(const struct sync_base *base, enum base_kind kind, uint64_t key) {

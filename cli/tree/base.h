@@ -8,6 +8,8 @@
 
 #include "node/base/buf.h"
 
+#define BASE_SUFFIX ".base"
+
 /* The numbers are stored. A key is 0, a base_path_key, or the first 8 bytes of a swarm's id. */
 enum base_kind {
     BASE_DIRECTORY,      /* the absolute path of the local side, preferably the target, with its final zero */
@@ -54,6 +56,8 @@ struct sync_base {
 void base_init(struct sync_base *base);
 void base_release(struct sync_base *base);
 uint64_t base_path_key(const char *path);
+/* Whether a path within a tree, such as a home directory, is that of a base or of its temporary file. */
+bool base_path_is_base(const char *path);
 
 bool base_has(const struct sync_base *base, enum base_kind kind, uint64_t key);
 /* Returns false, and leaves `out` alone, unless the row exists and has this size. */

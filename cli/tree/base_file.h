@@ -5,8 +5,6 @@
 #include "cli/tree/base.h"
 #include "cli/tree/tree.h"
 
-#define BASE_SUFFIX ".base"
-
 /* base_file.c. A missing file gives an empty base, and an unreadable or corrupt one that of base_doubt. */
 void base_file_load(const char *file, struct sync_base *out);
 /* Stores the changes durably. Several processes may share a file. Returns false with errno set. */
@@ -18,8 +16,6 @@ bool base_file_write(int directory, const char *file, struct sync_base *base);
 
 /* base_path.c: writes the path of the pair's file, or "" if there is no state directory. */
 void base_path_find(const struct tree *source, const struct tree *target, char out[PATH_MAX]);
-/* Whether a path within a tree, such as a home directory, is that of a base or of its temporary file. */
-bool base_path_is_base(const char *path);
 /* Records the local side. The first time, it removes the files of the deleted directories of that file system. */
 void base_path_note_directory(const char *file, const char *directory, struct sync_base *base);
 

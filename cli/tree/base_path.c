@@ -10,12 +10,10 @@
 #include "cli/term/state_home.h"
 #include "cli/tree/base_file.h"
 #include "cli/tree/scan.h"
-#include "crypto/prefix.h"
 #include "node/base/time_units.h"
 #include "node/system/paths.h"
 #include "node/system/system.h"
 
-#define BASE_FOLDER_PATH "shoal/mirrors/"
 /* A new pair reads no older base, because dated folders leave one each day. */
 #define RECENT_MS (8 * 86400 * MS_PER_SECOND)
 
@@ -78,16 +76,6 @@ void base_path_find(const struct tree *source, const struct tree *target, char o
     char name[HEX_SIZE(DIGEST_SIZE)];
     format_file_name(source, target, name);
     state_home_find("mirrors", name, BASE_SUFFIX, out);
-}
-
-bool base_path_is_base(const char *path) {
-    const char *folder = strstr(path, BASE_FOLDER_PATH);
-    if (!folder) {
-        return false;
-    }
-    const char *name = folder + strlen(BASE_FOLDER_PATH);
-    const size_t digits = strspn(name, "0123456789abcdef");
-    return digits == 2 * (size_t)DIGEST_SIZE && starts_with(name + digits, BASE_SUFFIX);
 }
 
 /* A directory on an unmounted disk is missing too, but the nearest one above it is then on another file system. */

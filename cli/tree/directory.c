@@ -10,6 +10,7 @@
 #include "cli/tree/live_files.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
+#include "cli/tree/remote_records.h"
 #include "cli/tree/scan.h"
 #include "cli/tree/sse.h"
 #include "crypto/check.h"
@@ -147,7 +148,7 @@ int directory_compare(const struct tree_side *side, struct tree_entries *local, 
     }
     scan_digests(&scan, local, stored, &options->filter, &options->plan);
     if (!options->plan.checksum) {
-        TRY(remote_index_find_composed(side->transfer, stored, local));
+        TRY(remote_records_find_composed(side->transfer, stored, local));
     }
     return sse_compare(side->transfer, side->root, local, stored);
 }

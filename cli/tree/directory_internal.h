@@ -14,9 +14,7 @@ struct tree_restoring {
     atomic_uint dropped;  /* the volume_losses of the written entries */
 };
 
-/* directory.c: finds the secrets among the entries of this side, and computes the digests that the planner needs. */
-int directory_compare(const struct tree_side *side, struct tree_entries *local, const struct tree_entries *stored);
-/* Opens the directory above the root. Returns a descriptor, or -1 and sets errno. */
+/* directory.c: opens the directory above the root. Returns a descriptor, or -1 and sets errno. */
 int directory_open_parent(const struct tree_side *side, int flags);
 
 /* directory_names.c: gives the entries of the other side their local paths and volumes, before the scan. */

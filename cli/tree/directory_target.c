@@ -17,6 +17,7 @@
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/omissions.h"
 #include "cli/tree/remote_index.h"
+#include "cli/tree/remote_records.h"
 #include "cli/tree/scan.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -368,7 +369,7 @@ static void respell(struct tree_restoring *r) {
 /* This comes after the links and renames, which change a ctime. */
 static void stamp_copies(const struct tree_restoring *r) {
     const struct transfer *t = r->transfer;
-    for (size_t i = 0; t->options->pair && i < t->source.count; i++) {
+    for (size_t i = 0; t->options->memory && i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
         struct stat st;
         if (entry->run.is_transferred && fstatat(r->root, entry->path, &st, AT_SYMLINK_NOFOLLOW) == 0) {
@@ -479,7 +480,7 @@ static bool is_blank_root(const struct transfer *t) {
 int directory_examine(struct transfer *t) {
     directory_report_names(t);
     last_copy_check_tree(t);
-    TRY(remote_index_load_records(t, &t->source, &t->destination));
+    TRY(remote_records_load(t, &t->source, &t->destination));
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
         /* Fetching gives the notice. */

@@ -73,7 +73,7 @@ struct tree_entry {
     enum entry_naming naming;
     struct {
         bool has_sse;        /* its `digest` then stands for its ETag; see sse.h */
-        bool is_composed;    /* its `digest` is not that of its content; see remote_index_find_composed */
+        bool is_composed;    /* its `digest` is not that of its content; see remote_records.h */
         bool has_record;     /* the listing leaves out part of the metadata, see METADATA_RECORD */
         bool is_hard_link;   /* its record will have METADATA_LINKED */
         bool is_revised;     /* it has been updated in place, or brought back */

@@ -11,6 +11,7 @@
 #include "cli/tree/folder.h"
 #include "cli/tree/origins.h"
 #include "cli/tree/remote_index.h"
+#include "cli/tree/remote_records.h"
 #include "cli/tree/sse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -436,7 +437,7 @@ int folder_examine(struct transfer *t) {
     }
     TRY(directory_compare(&t->source_side, &t->source, &t->destination));
     origins_find(&t->source, &t->destination);
-    TRY(remote_index_load_records(t, &t->destination, &t->source));
+    TRY(remote_records_load(t, &t->destination, &t->source));
     origins_find(&t->source, &t->destination);
     return CLI_DONE;
 }

@@ -59,5 +59,7 @@ int tree_file_read(struct tree_file *file, tree_sink *sink, void *ctx);
 /* Finds the digest of the content, for which it may have to read the file. */
 int tree_file_digest(struct tree_file *file, struct shoal_digest *out);
 void tree_file_close(struct tree_file *file);
+/* directory.c: finds the secrets among the entries of this side, and computes the digests that the planner needs. */
+int directory_compare(const struct tree_side *side, struct tree_entries *local, const struct tree_entries *stored);
 
 #endif

@@ -24,14 +24,25 @@ struct tree_bucket {
     struct digest last_warning;
 };
 
+struct transfer;
+
+/* What a sync remembers, and the steps of a run at which it reads or stores that. */
+struct tree_memory {
+    struct tree_past *past;
+    void (*before_listing)(struct tree_memory *memory, struct transfer *t); /* only of a whole folder */
+    void (*listed)(struct tree_memory *memory, struct transfer *t);
+    void (*planned)(struct tree_memory *memory, struct transfer *t);
+    void (*applied)(struct tree_memory *memory, struct transfer *t);
+};
+
 struct tree_options {
     const struct cli_args *args;
     const char *command;
     struct plan_options plan;
     struct filter filter;
     struct tree_bucket bucket;
-    struct tree_pair *pair;  /* of a sync, or NULL */
-    struct receipt *receipt; /* or NULL */
+    struct tree_memory *memory; /* of a sync, or NULL */
+    struct receipt *receipt;    /* or NULL */
     _Atomic bool has_warned_of_database;
     struct {
         bool is_checked;

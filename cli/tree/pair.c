@@ -15,49 +15,12 @@
 #include "cli/tree/timed_listing.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/base/container.h"
 #include "node/system/system.h"
-
-void pair_open(struct tree_pair *pair, struct pair_mode mode, struct tree_options *options, const struct tree *source,
-               const struct tree *target) {
-    const bool is_waived = mode.no_hold || options->plan.allow_empty;
-    const bool is_guarded = options->plan.delete_extra && !is_waived;
-    *pair = (struct tree_pair){.options = options, .source = source, .target = target};
-    pair->past.is_mirror = mode.is_mirror;
-    pair->past.holds = is_guarded && (mode.is_mirror || mode.hold);
-    pair->past.has_stamps = mode.is_mirror || !source->swarm || !target->swarm || source->is_file_system;
-    pair->warns_of_loss = is_guarded && !pair->past.holds;
-    (void)snprintf(pair->bucket, sizeof(pair->bucket), "%.*s", (int)strcspn(source->root, "/"), source->root);
-    options->pair = pair;
-
-    base_path_find(source, target, pair->file);
-    if (!source->swarm && !options->dry_run && pair->file[0] != '\0' && access(source->root, F_OK) == 0) {
-        (void)sys_make_parents(pair->file, 0700); /* They may be part of the source, so they precede its listing. */
-    }
-    base_file_load(pair->file, &pair->past.base);
-    if (pair->past.base.is_corrupt && !(mode.is_mirror && source->swarm)) { /* That mirror prints an error. */
-        cli_warning("%s is corrupt, so this run knows nothing of earlier ones, and cannot notice a rollback",
-                    pair->file);
-    }
-    base_import(pair->file, !options->dry_run, &pair->past.base);
-    if (mode.is_mirror && is_waived) {
-        hold_end(&pair->past);
-    }
-}
 
 /* An older base only reveals less, so most callers ignore a failure. */
 bool pair_save(struct tree_pair *pair) {
     return pair->options->dry_run || base_file_save(pair->file, &pair->past.base);
-}
-
-void pair_close(struct tree_pair *pair) {
-    const struct tree *local = pair->target->swarm ? pair->source : pair->target;
-    if (!local->swarm && !pair->options->dry_run) {
-        base_path_note_directory(pair->file, local->root, &pair->past.base);
-    }
-    (void)pair_save(pair);
-    base_release(&pair->past.base);
-    key_set_clear(&pair->past.recent.arrived);
-    pair->options->pair = NULL;
 }
 
 static void save_hold(struct tree_pair *pair) {
@@ -146,6 +109,10 @@ static bool heeds_losses(const struct tree_pair *pair) {
     return pair->source->swarm && (pair->options->plan.delete_extra || !is_way_back);
 }
 
+static void pair_before_listing(struct tree_memory *memory, struct transfer *t) {
+    pair_read_losses(CONTAINER(memory, struct tree_pair, memory), t->source_side.shoal);
+}
+
 static void await_end_of_tick(const struct tree_entries *source) {
     uint64_t left_ms = 0;
     for (size_t i = 0; i < source->count; i++) {
@@ -154,7 +121,8 @@ static void await_end_of_tick(const struct tree_entries *source) {
     tick_await(left_ms);
 }
 
-void pair_listed(struct tree_pair *pair, struct transfer *t) {
+static void pair_listed(struct tree_memory *memory, struct transfer *t) {
+    struct tree_pair *pair = CONTAINER(memory, struct tree_pair, memory);
     const struct plan_input input = transfer_plan_input(t);
     if (!pair->past.is_mirror && heeds_losses(pair)) {
         pair_read_losses(pair, t->source_side.shoal);
@@ -276,7 +244,8 @@ static void warn_of_hidden_edits(const struct transfer *t) {
     }
 }
 
-void pair_planned(struct tree_pair *pair, struct transfer *t) {
+static void pair_planned(struct tree_memory *memory, struct transfer *t) {
+    struct tree_pair *pair = CONTAINER(memory, struct tree_pair, memory);
     const struct plan_input input = transfer_plan_input(t);
     const bool deletes = t->options->plan.delete_extra && plan_may_delete(&t->plan, true);
     const bool is_news = !t->is_partial || pair->held == 0;
@@ -302,7 +271,8 @@ void pair_planned(struct tree_pair *pair, struct transfer *t) {
     }
 }
 
-void pair_applied(struct tree_pair *pair, struct transfer *t) {
+static void pair_applied(struct tree_memory *memory, struct transfer *t) {
+    struct tree_pair *pair = CONTAINER(memory, struct tree_pair, memory);
     const struct plan_input input = transfer_plan_input(t);
     stamps_record(&input);
     hold_record(&input);
@@ -312,4 +282,45 @@ void pair_applied(struct tree_pair *pair, struct transfer *t) {
     if (plan_keeps_names(&t->options->plan)) {
         (void)pair_save(pair); /* After a kill, its own copies would seem to be another writer's. */
     }
+}
+
+/* ---- opening and closing ----------------------------------------------------------------------------------------- */
+
+void pair_open(struct tree_pair *pair, struct pair_mode mode, struct tree_options *options, const struct tree *source,
+               const struct tree *target) {
+    const bool is_waived = mode.no_hold || options->plan.allow_empty;
+    const bool is_guarded = options->plan.delete_extra && !is_waived;
+    *pair = (struct tree_pair){.options = options, .source = source, .target = target};
+    pair->past.is_mirror = mode.is_mirror;
+    pair->past.holds = is_guarded && (mode.is_mirror || mode.hold);
+    pair->past.has_stamps = mode.is_mirror || !source->swarm || !target->swarm || source->is_file_system;
+    pair->warns_of_loss = is_guarded && !pair->past.holds;
+    (void)snprintf(pair->bucket, sizeof(pair->bucket), "%.*s", (int)strcspn(source->root, "/"), source->root);
+    pair->memory = (struct tree_memory){&pair->past, pair_before_listing, pair_listed, pair_planned, pair_applied};
+    options->memory = &pair->memory;
+
+    base_path_find(source, target, pair->file);
+    if (!source->swarm && !options->dry_run && pair->file[0] != '\0' && access(source->root, F_OK) == 0) {
+        (void)sys_make_parents(pair->file, 0700); /* They may be part of the source, so they precede its listing. */
+    }
+    base_file_load(pair->file, &pair->past.base);
+    if (pair->past.base.is_corrupt && !(mode.is_mirror && source->swarm)) { /* That mirror prints an error. */
+        cli_warning("%s is corrupt, so this run knows nothing of earlier ones, and cannot notice a rollback",
+                    pair->file);
+    }
+    base_import(pair->file, !options->dry_run, &pair->past.base);
+    if (mode.is_mirror && is_waived) {
+        hold_end(&pair->past);
+    }
+}
+
+void pair_close(struct tree_pair *pair) {
+    const struct tree *local = pair->target->swarm ? pair->source : pair->target;
+    if (!local->swarm && !pair->options->dry_run) {
+        base_path_note_directory(pair->file, local->root, &pair->past.base);
+    }
+    (void)pair_save(pair);
+    base_release(&pair->past.base);
+    key_set_clear(&pair->past.recent.arrived);
+    pair->options->memory = NULL;
 }

@@ -11,6 +11,7 @@ struct pair_mode {
 };
 
 struct tree_pair {
+    struct tree_memory memory;
     struct tree_past past;
     struct tree_options *options;
     const struct tree *source, *target;
@@ -23,7 +24,7 @@ struct tree_pair {
     uint64_t held;       /* files, in the last run, because of a pending loss */
 };
 
-/* Gives the options the pair, until pair_close. */
+/* Gives the options its memory, until pair_close. */
 void pair_open(struct tree_pair *pair, struct pair_mode mode, struct tree_options *options, const struct tree *source,
                const struct tree *target);
 void pair_close(struct tree_pair *pair);
@@ -33,11 +34,6 @@ void pair_check_root(struct tree_pair *pair, bool is_gone);
 /* Call it after each listing, and before those that should clear paths after a new loss. */
 void pair_read_losses(struct tree_pair *pair, struct shoal *source);
 const char *option_to_copy_back(const struct tree_options *options); /* for messages; "" or " --OPTION" */
-
-/* The steps of a run: after the listings, after the plan, and after the actions. */
-void pair_listed(struct tree_pair *pair, struct transfer *t);
-void pair_planned(struct tree_pair *pair, struct transfer *t);
-void pair_applied(struct tree_pair *pair, struct transfer *t);
 
 /* copy_back.c: a disk without modes invents them. After a loss, the files that return from it become private. */
 void copy_back_mark(struct transfer *t);

@@ -9,7 +9,7 @@
 
 #include "cli/lib/shoal_gateway.h"
 #include "node/base/name_escape.h"
-#include "cli/tree/sse.h"
+#include "node/base/s3_record.h"
 #include "cli/term/bucket_keys.h"
 #include "crypto/name_cipher.h"
 #include "crypto/sealed_file.h"
@@ -71,6 +71,14 @@ static bool is_special(uint32_t mode) {
     return S_ISFIFO(mode) || S_ISSOCK(mode) || S_ISCHR(mode) || S_ISBLK(mode);
 }
 
+/* See sse.h. */
+static void describe_sse(struct tree_entry *entry, const struct shoal_file *listed) {
+    struct s3_record_summary summary;
+    CHECK(s3_record_summary_decode(listed->system.summary, listed->system.summary_size, &summary) == 0);
+    entry->listed.has_sse = true;
+    digest_of(summary.md5.bytes, summary.md5.size, &entry->digest);
+}
+
 struct tree_entry *remote_index_add(struct tree_entries *entries, const char *prefix, bool for_local_paths,
                                     const struct shoal_file *listed) {
     char name[REMOTE_NAME_SIZE + sizeof("default/")], path[sizeof(name)];
@@ -119,7 +127,7 @@ struct tree_entry *remote_index_add(struct tree_entries *entries, const char *pr
     entry->version = listed->version;
     memcpy(entry->digest.bytes, listed->digest.bytes, sizeof(entry->digest.bytes));
     if (listed->has_sse) {
-        sse_describe(entry, listed);
+        describe_sse(entry, listed);
     } else if (!for_local_paths && seal_is_present(listed->system.summary, listed->system.summary_size, NULL)) {
         digest_of(listed->system.summary, listed->system.summary_size, &entry->digest); /* it covers the metadata too */
     }
@@ -255,71 +263,4 @@ void remote_index_make_restorable(struct tree_entries *entries) {
     entries_release(entries);
     entries_finish(&result);
     *entries = result;
-}
-
-/* ---- records ----------------------------------------------------------------------------------------------------- */
-
-/* A version that was replaced since the listing keeps its incomplete metadata, and so counts as changed. */
-static int load_record(void *ctx, struct pool_worker *worker, void *job) {
-    struct tree_entry *entry = job;
-    const struct shoal_file *file;
-    struct shoal_op *op = shoal_stat(worker->shoal, entry->name, &entry->version);
-    int rc = shoal_file_info(op, &file);
-
-    (void)ctx;
-    if (rc == 0) {
-        metadata_decode(&file->attributes, &entry->metadata);
-    }
-    int exit_code = CLI_DONE;
-    if (rc != SHOAL_ERR_NOT_FOUND) {
-        exit_code = cli_report(op, rc);
-    }
-    shoal_op_free(op);
-    return exit_code;
-}
-
-int remote_index_load_records(struct transfer *t, struct tree_entries *entries, const struct tree_entries *local) {
-    const struct tree_options *options = t->options;
-    transfer_start_pool(t, load_record, NULL);
-    for (size_t i = 0; i < entries->count; i++) {
-        struct tree_entry *entry = entries->all[i];
-        bool is_compared = options->plan.skip_unchanged && entries_find(local, entry->path, entry->is_directory);
-        bool is_planned =
-            options->plan.direction == PLAN_RESTORE && (entry->is_directory || entry->listed.is_hard_link);
-        if (!entry->listed.has_record || (!is_compared && !is_planned && !entry->hints.may_be_origin)) {
-            continue;
-        }
-        if (!pool_submit(&t->pool, entry)) {
-            break;
-        }
-    }
-
-    return pool_finish(&t->pool);
-}
-
-/* After an error, the file counts as changed. */
-static int load_composed(void *ctx, struct pool_worker *worker, void *job) {
-    struct tree_entry *entry = job;
-    const struct shoal_file *file;
-    struct shoal_op *op = shoal_stat(worker->shoal, entry->name, &entry->version);
-    (void)ctx;
-    entry->listed.is_composed = shoal_file_info(op, &file) == 0 && file->composed;
-    shoal_op_free(op);
-    return CLI_DONE;
-}
-
-int remote_index_find_composed(struct transfer *t, const struct tree_entries *entries,
-                               const struct tree_entries *local) {
-    transfer_start_pool(t, load_composed, NULL);
-    for (size_t i = 0; i < local->count; i++) {
-        const struct tree_entry *copy = local->all[i];
-        struct tree_entry *entry = copy->has_digest ? entries_find(entries, copy->path, false) : NULL;
-        if (!entry || entry->volume.time_unit_ns <= 1 || digest_equal(&entry->digest, &copy->digest)) {
-            continue;
-        }
-        if (!pool_submit(&t->pool, entry)) {
-            break;
-        }
-    }
-    return pool_finish(&t->pool);
 }

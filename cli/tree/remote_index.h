@@ -2,7 +2,8 @@
 #ifndef SHOAL_REMOTE_INDEX_H
 #define SHOAL_REMOTE_INDEX_H
 
-#include "cli/tree/transfer.h"
+#include "cli/term/connect.h"
+#include "cli/tree/entries.h"
 
 #define REMOTE_NAME_SIZE (SHOAL_NAME_MAX + 2)
 
@@ -25,11 +26,5 @@ bool remote_index_has_odd_names(const struct tree_entries *entries);
 /* Gives a substitute path, with a notice, to each file that no local file system could hold under its own: its path is
  * also a folder's or another name's, or has a component that is too long for a file. */
 void remote_index_make_restorable(struct tree_entries *entries);
-/* Fetches the metadata that listings leave out: of directories, hard links, and the entries that are also in `local`.
- * Prints errors and returns an exit code. */
-int remote_index_load_records(struct transfer *t, struct tree_entries *entries, const struct tree_entries *local);
-/* Sets `is_composed`, which a listing lacks, where a local copy with a rounded time has another digest. */
-int remote_index_find_composed(struct transfer *t, const struct tree_entries *entries,
-                               const struct tree_entries *local);
 
 #endif

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/tree/base_file.h"
+#include "cli/tree/base.h"
 #include "cli/tree/digest_file.h"
 #include "cli/term/interrupt.h"
 #include "cli/tree/file_time.h"

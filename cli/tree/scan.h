@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include "cli/tree/node_guard.h"
+#include "cli/tree/plan.h"
 #include "cli/tree/scope.h"
 
 struct scan_params {

@@ -5,7 +5,13 @@
 #ifndef SHOAL_TREE_SCOPE_H
 #define SHOAL_TREE_SCOPE_H
 
-#include "cli/tree/tree.h"
+#include "cli/tree/entries.h"
+
+struct tree_path {
+    const char *path; /* below the source's root; of a folder, the rest of a stored name */
+    bool is_shallow;  /* of a directory that both sides have, compare only its own metadata */
+    bool is_move;     /* only local renames have marked it, which a two-way sync may have made itself */
+};
 
 struct tree_scope {
     /* Each path has one directory entry, whatever its type in the trees, and so have the paths above it. It is implied

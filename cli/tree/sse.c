@@ -22,13 +22,6 @@ struct sse_comparison {
     const struct tree_entries *stored;
 };
 
-void sse_describe(struct tree_entry *entry, const struct shoal_file *listed) {
-    struct s3_record_summary summary;
-    CHECK(s3_record_summary_decode(listed->system.summary, listed->system.summary_size, &summary) == 0);
-    entry->listed.has_sse = true;
-    digest_of(summary.md5.bytes, summary.md5.size, &entry->digest);
-}
-
 static bool add_content(int root, const struct tree_entry *entry, uint8_t block[UPLOAD_BLOCK],
                         struct s3_etag_check *check) {
     ssize_t size = -1;

@@ -5,7 +5,6 @@
 
 #include "cli/tree/transfer.h"
 
-void sse_describe(struct tree_entry *entry, const struct shoal_file *listed);
 /* As scan_digests, for such entries: a local one with equal content gets the same `digest`. Returns an exit code. */
 int sse_compare(struct transfer *t, int root, struct tree_entries *local, const struct tree_entries *stored);
 /* Returns false if the folder that is the target certainly has no such entry. */

@@ -14,7 +14,7 @@
 #include "cli/term/last_error.h"
 #include "node/base/name_escape.h"
 #include "cli/tree/filter_review.h"
-#include "cli/tree/pair.h"
+#include "cli/tree/past.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/secret_file.h"
 #include "cli/tree/timed_listing.h"
@@ -331,7 +331,7 @@ static void warn_of_newer(const struct transfer *t) {
 
 struct plan_input transfer_plan_input(struct transfer *t) {
     struct tree_options *options = t->options;
-    struct tree_past *past = options->pair ? &options->pair->past : NULL;
+    struct tree_past *past = options->memory ? options->memory->past : NULL;
     return (struct plan_input){&t->source, &t->destination, &options->filter, &options->plan, past, t->is_partial};
 }
 
@@ -346,8 +346,8 @@ bool transfer_plan(struct transfer *t) {
         }
         return false;
     }
-    if (options->pair) {
-        pair_planned(options->pair, t);
+    if (options->memory) {
+        options->memory->planned(options->memory, t);
     }
     if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
         cli_error("%s: %s has no files, so --delete would remove %" PRIu64

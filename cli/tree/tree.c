@@ -8,7 +8,7 @@
 #include "cli/term/name_args.h"
 #include "cli/tree/kind.h"
 #include "cli/tree/omissions.h"
-#include "cli/tree/pair.h"
+#include "cli/tree/past.h"
 #include "cli/tree/receipt.h"
 #include "cli/tree/remote_index.h"
 #include "crypto/check.h"
@@ -180,8 +180,8 @@ static int examine(struct transfer *t, const struct tree_scope *scope) {
     if (t->pass && t->pass->check_source) {
         TRY(t->pass->check_source(t->pass->ctx, t->source_side.shoal));
     }
-    if (options->pair) {
-        pair_listed(options->pair, t);
+    if (options->memory) {
+        options->memory->listed(options->memory, t);
     }
     if (options->receipt) {
         receipt_begin_tree(options->receipt, t);
@@ -195,12 +195,12 @@ static int examine(struct transfer *t, const struct tree_scope *scope) {
 }
 
 static int run(struct transfer *t, struct tree_scope *scope) {
-    struct tree_pair *pair = t->options->pair;
-    const bool may_clear_paths = pair && (t->pass || t->options->plan.delete_extra) && scope_is_whole(scope);
+    struct tree_memory *memory = t->options->memory;
+    const bool may_clear_paths = memory && (t->pass || t->options->plan.delete_extra) && scope_is_whole(scope);
     TRY(begin_side(&t->source_side));
     if (may_clear_paths && t->source_side.tree->swarm) {
         TRY(transfer_connect(&t->source_side));
-        pair_read_losses(pair, t->source_side.shoal);
+        memory->before_listing(memory, t);
     }
     TRY(list_enough(t, scope));
     TRY(examine(t, scope));
@@ -209,8 +209,8 @@ static int run(struct transfer *t, struct tree_scope *scope) {
         omissions_warn(t);
         t->is_applied = true;
     }
-    if (pair && t->is_applied) {
-        pair_applied(pair, t);
+    if (memory && t->is_applied) {
+        memory->applied(memory, t);
     }
     return transfer_finish(t);
 }

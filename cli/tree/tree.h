@@ -3,10 +3,9 @@
 #define SHOAL_TREE_H
 
 #include "cli/tree/options.h"
+#include "cli/tree/scope.h"
 
 #define TREE_ERROR_SIZE 512
-
-struct transfer;
 
 /* A source or a target. It holds no descriptor and no listing between two runs, so it outlasts a remount of its
  * directory and a restart of its swarm. */
@@ -27,12 +26,6 @@ struct tree {
 /* The arguments must outlive the tree. */
 struct tree tree_of_directory(const char *path);
 struct tree tree_of_folder(struct cli_args *swarm, const char *folder);
-
-struct tree_path {
-    const char *path; /* below the source's root; of a folder, the rest of a stored name */
-    bool is_shallow;  /* of a directory that both sides have, compare only its own metadata */
-    bool is_move;     /* only local renames have marked it, which a two-way sync may have made itself */
-};
 
 struct tree_counts {
     uint64_t copied, bytes, sent, unchanged, removed, skipped, failed;

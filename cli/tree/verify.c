@@ -10,7 +10,7 @@
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
 #include "cli/term/shell_text.h"
-#include "cli/tree/directory_internal.h"
+#include "cli/tree/kind.h"
 #include "cli/tree/filter_review.h"
 #include "cli/tree/remote_index.h"
 #include "crypto/check.h"

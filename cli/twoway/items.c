@@ -4,6 +4,7 @@
 
 #include "cli/tree/file_time.h"
 #include "cli/tree/remote_index.h"
+#include "cli/tree/transfer.h"
 #include "cli/twoway/merge_internal.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"

@@ -6,6 +6,7 @@
 #ifndef SHOAL_TWOWAY_MERGE_H
 #define SHOAL_TWOWAY_MERGE_H
 
+#include "cli/tree/filter.h"
 #include "cli/tree/key_set.h"
 #include "cli/tree/scope.h"
 #include "cli/twoway/rows_internal.h"
