@@ -51,7 +51,8 @@ if(NOT SKBUILD) # The wheel of cli/python has only the client library.
   shoal_find_library(UTF8PROC libutf8proc libutf8proc-dev)
   list(APPEND required LMDB ZSTD CARES JANSSON UTF8PROC)
 
-  file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/recovery/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
+  file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/cmd/*/*.c cli/recovery/*/*.c cli/sync/*/*.c
+       cli/tree/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
   list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
   include(cli/parts.cmake)
 endif()
@@ -200,9 +201,7 @@ else()
 endif()
 shoal_library(shoal_import node/daemon/import shoal_store shoal_dht shoal_system)
 # The pure decisions of sync and backup. The simulator links them without the program around them.
-set(decision_sources base entries filter hard_links hold key_set metadata moves pending_loss plan stamps volume)
-list(TRANSFORM decision_sources REPLACE "(.+)" "${CMAKE_CURRENT_SOURCE_DIR}/cli/tree/\\1.c")
-list(APPEND decision_sources ${CMAKE_CURRENT_SOURCE_DIR}/cli/backup/retention.c)
+file(GLOB decision_sources CONFIGURE_DEPENDS cli/tree/plan/*.c cli/backup/retention.c)
 list(REMOVE_ITEM cli_sources ${decision_sources})
 add_library(shoal_decisions STATIC ${decision_sources})
 target_link_libraries(shoal_decisions PUBLIC shoal_base shoal_system PRIVATE shoal_options PkgConfig::UTF8PROC)

@@ -106,7 +106,7 @@ macro(shoal_part name title)
 endmacro()
 
 if(on_linux)
-  list(FILTER cli_sources EXCLUDE REGEX "/cli/(absent/linux|mirror/follow_events)\\.c$")
+  list(FILTER cli_sources EXCLUDE REGEX "/cli/(absent/linux|sync/watch/follow_events)\\.c$")
 else()
   set(needs_linux "this command needs Linux; see macos-windows.md in the manual")
   set(linux_commands serve setup lock semaphore elect barrier queue service reclaim rescue import)
@@ -114,7 +114,7 @@ else()
   list(JOIN linux_commands "|" names)
   file(GLOB linux_sources cli/proc/*.c cli/serve/*.c cli/jobs/*.c cli/daemon/setup*.c cli/daemon/import*.c
        cli/recovery/rescue*.c cli/recovery/reclaim/*.c cli/coord/lock_*.c cli/coord/health_check.c cli/coord/registration.c
-       cli/coord/service_record.c cli/mirror/follow_directory.c cli/tree/piped_input.c)
+       cli/coord/service_record.c cli/sync/watch/follow_directory.c cli/tree/disk/piped_input.c)
   # The dashboard shows jobs, and put takes a fence.
   list(FILTER linux_sources EXCLUDE REGEX "/(agent_admin|job_print|log_format|log_reader|lock_fence)\\.c$")
   list(REMOVE_ITEM cli_sources ${linux_sources})

@@ -93,7 +93,7 @@ endforeach()
 # Only these get the path of the tree, so that clones share the other objects through ccache.
 set_property(TARGET test_cli_two_way test_command_golden test_metrics test_wire_docs test_wire_golden
              APPEND PROPERTY COMPILE_DEFINITIONS SOURCE_TOP="${CMAKE_CURRENT_SOURCE_DIR}")
-add_library(shoal_follower OBJECT EXCLUDE_FROM_ALL cli/mirror/follow_events.c) # Otherwise, Linux follows with inotify.
+add_library(shoal_follower OBJECT EXCLUDE_FROM_ALL cli/sync/watch/follow_events.c) # Otherwise, Linux follows with inotify.
 target_link_libraries(shoal_follower PRIVATE shoal_cli shoal_options)
 target_link_libraries(test_cli_follow_events PRIVATE shoal_follower)
 target_link_options(test_cli_reclaim PRIVATE LINKER:--wrap=holdings_read,--wrap=shoal_kv_list,--wrap=shoal_key_next)

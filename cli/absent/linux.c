@@ -4,7 +4,7 @@
 #include "cli/coord/registration.h"
 #include "cli/proc/notify.h"
 #include "cli/term/command.h"
-#include "cli/tree/piped_input.h"
+#include "cli/tree/disk/piped_input.h"
 
 int piped_start(struct piped *p) {
     (void)p;

@@ -5,7 +5,7 @@
 #include "cli/backup/catalog.h"
 #include "cli/lib/shoal_storage.h"
 #include "cli/lib/shoal.h"
-#include "cli/tree/worker_pool.h"
+#include "cli/tree/copy/worker_pool.h"
 
 /* The start of all keys of a kind. */
 #define CATALOG_KIND(kind) "[\"" kind "\","

@@ -15,7 +15,7 @@
 #include "cli/backup/selection.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-#include "cli/tree/file_time.h"
+#include "cli/tree/plan/file_time.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"

@@ -20,7 +20,7 @@
 #include "cli/backup/save.h"
 #include "cli/backup/saved_bucket.h"
 #include "cli/term/progress.h"
-#include "cli/tree/worker_pool.h"
+#include "cli/tree/copy/worker_pool.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"

@@ -20,7 +20,7 @@
 #include "cli/term/losses.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
-#include "cli/tree/node_guard.h"
+#include "cli/tree/disk/node_guard.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"

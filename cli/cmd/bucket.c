@@ -12,11 +12,11 @@
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
-#include "cli/tree/bucket_usage.h"
+#include "cli/cmd/files/bucket_usage.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
-#include "cli/tree/stored_sum.h"
+#include "cli/tree/list/stored_sum.h"
 #include "crypto/minmax.h"
 
 #define OPERANDS_MAX 13

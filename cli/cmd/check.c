@@ -1,7 +1,7 @@
 /* shoal check: reports whether a folder holds everything in a directory. */
 #include "cli/term/local_args.h"
 #include "cli/term/name_args.h"
-#include "cli/tree/verify.h"
+#include "cli/cmd/files/verify.h"
 
 static int check_execute(struct cli_args *args, struct tree_options *tree) {
     char name[NAMES_TEXT_SIZE];

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/term/options.h"
-#include "cli/tree/digest_file.h"
+#include "cli/tree/disk/digest_file.h"
 #include "cli/term/format.h"
 #include "cli/term/local_args.h"
 

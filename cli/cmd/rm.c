@@ -2,12 +2,12 @@
 #include <string.h>
 
 #include "cli/term/options.h"
-#include "cli/tree/batch.h"
+#include "cli/cmd/files/batch.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
-#include "cli/tree/finding.h"
-#include "cli/tree/purge.h"
-#include "cli/tree/receipt.h"
+#include "cli/cmd/files/finding.h"
+#include "cli/cmd/files/purge.h"
+#include "cli/tree/copy/receipt.h"
 #include "crypto/errors.h"
 
 struct rm_tree {

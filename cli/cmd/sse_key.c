@@ -13,7 +13,7 @@
 #include "cli/gateways/s3/objects/rewrap.h"
 #include "cli/term/connect.h"
 #include "cli/term/options.h"
-#include "cli/tree/safe_path.h"
+#include "cli/tree/disk/safe_path.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/system/system.h"

@@ -3,14 +3,14 @@
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/mirror/mirror.h"
+#include "cli/sync/watch/mirror.h"
 #include "cli/term/connect.h"
 #include "cli/term/local_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
-#include "cli/tree/pair.h"
-#include "cli/tree/timed_listing.h"
-#include "cli/twoway/two_way.h"
+#include "cli/sync/pair.h"
+#include "cli/tree/list/timed_listing.h"
+#include "cli/sync/twoway/two_way.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"

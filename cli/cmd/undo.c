@@ -2,9 +2,9 @@
 #include <unistd.h>
 
 #include "cli/term/options.h"
-#include "cli/tree/batch.h"
+#include "cli/cmd/files/batch.h"
 #include "cli/term/name_args.h"
-#include "cli/tree/timed_listing.h"
+#include "cli/tree/list/timed_listing.h"
 #include "crypto/errors.h"
 
 struct undo_command {

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/tree/safe_path.h"
+#include "cli/tree/disk/safe_path.h"
 #include "crypto/check.h"
 #include "node/system/entropy.h"
 

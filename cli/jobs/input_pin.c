@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/term/command.h"
-#include "cli/tree/safe_path.h"
+#include "cli/tree/disk/safe_path.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"

@@ -3,7 +3,7 @@
 #define SHOAL_JOB_INPUT_PIN_H
 
 #include "cli/lib/shoal_jobs.h"
-#include "cli/tree/upload.h"
+#include "cli/tree/copy/upload.h"
 
 #define INPUT_ERROR_SIZE 1536
 

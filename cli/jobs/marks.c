@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cli/tree/safe_path.h"
+#include "cli/tree/disk/safe_path.h"
 #include "node/system/system.h"
 
 #define MARKS_SIZE_MAX ((size_t)1 << 30)

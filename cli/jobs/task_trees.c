@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "cli/jobs/output_links.h"
-#include "cli/tree/kind.h"
-#include "cli/tree/safe_path.h"
-#include "cli/tree/timed_listing.h"
+#include "cli/tree/copy/kind.h"
+#include "cli/tree/disk/safe_path.h"
+#include "cli/tree/list/timed_listing.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/prefix.h"

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/tree/safe_path.h"
+#include "cli/tree/disk/safe_path.h"
 #include "crypto/check.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"

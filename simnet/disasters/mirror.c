@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/tree/past.h"
+#include "cli/tree/plan/past.h"
 #include "crypto/check.h"
 #include "simnet/disasters/mirror_internal.h"
 

@@ -46,7 +46,7 @@ candidates_in() { # FILE...
 }
 
 cli=$e2e/../../cli
-shared=$(candidates_in "$cli/term/command.h" "$cli/tree/options.h")
+shared=$(candidates_in "$cli/term/command.h" "$cli/tree/copy/options.h")
 problems=
 for command in $commands; do
     case $command in help | version) continue ;; esac

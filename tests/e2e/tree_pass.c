@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/tree/kind.h"
+#include "cli/tree/copy/kind.h"
 #include "crypto/check.h"
 
 #define FIRST_PATH 4

@@ -1,7 +1,7 @@
 /* Any bytes as the records of a sync's base, and as a name in conflict. What decodes must survive another encoding. */
 #include <string.h>
 
-#include "cli/twoway/merge_internal.h"
+#include "cli/sync/twoway/merge_internal.h"
 #include "crypto/check.h"
 #include "crypto/identity.h"
 #include "crypto/minmax.h"

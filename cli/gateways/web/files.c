@@ -1,5 +1,5 @@
 /* The routes of listings, versions, removal, undo, copies and moves. */
-#include "cli/tree/file_json.h"
+#include "cli/tree/list/file_json.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
 #include "cli/gateways/web/s3_user.h"

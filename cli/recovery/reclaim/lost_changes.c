@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "cli/term/format.h"
-#include "cli/tree/metadata.h"
+#include "cli/tree/plan/metadata.h"
 #include "node/base/s3_record.h"
 
 #define EMPTY_TAGS_SIZE 1 /* the head of a CBOR array */

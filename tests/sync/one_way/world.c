@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "cli/commands.h"
-#include "cli/mirror/internal.h"
+#include "cli/sync/watch/internal.h"
 #include "cli/term/run.h"
-#include "cli/tree/base_file.h"
+#include "cli/sync/base_file.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "node/base/time_units.h"

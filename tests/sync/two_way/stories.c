@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/tree/entries.h"
+#include "cli/tree/plan/entries.h"
 #include "crypto/minmax.h"
 #include "node/base/time_units.h"
 

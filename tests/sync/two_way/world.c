@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "cli/commands.h"
-#include "cli/mirror/internal.h"
+#include "cli/sync/watch/internal.h"
 #include "cli/term/run.h"
-#include "cli/tree/scan.h"
-#include "cli/twoway/internal.h"
+#include "cli/tree/list/scan.h"
+#include "cli/sync/twoway/internal.h"
 #include "crypto/count_of.h"
 #include "node/base/time_units.h"
 #include "tests/sync/two_way/stories.h"

@@ -11,7 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/tree/worker_pool.h"
+#include "cli/tree/copy/worker_pool.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"

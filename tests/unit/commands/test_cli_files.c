@@ -14,7 +14,7 @@
 #include "crypto/count_of.h"
 #include "node/daemon/datadir.h"
 #include "cli/proc/notify.h"
-#include "cli/tree/output.h"
+#include "cli/tree/copy/output.h"
 #include "cli/local/running_nodes.h"
 #include "crypto/errors.h"
 #include "tests/unit/test.h"

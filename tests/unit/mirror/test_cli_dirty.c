@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/mirror/dirty_internal.h"
+#include "cli/sync/watch/dirty_internal.h"
 #include "tests/unit/test.h"
 
 #define FILES 12

@@ -4,7 +4,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "cli/mirror/internal.h"
+#include "cli/sync/watch/internal.h"
 #include "node/system/paths.h"
 #include "node/system/poller.h"
 #include "node/system/system.h"

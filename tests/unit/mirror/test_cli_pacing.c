@@ -1,5 +1,5 @@
 /* The delays of files that keep changing, and the wait for the close of one that has shrunk. */
-#include "cli/mirror/pacing_internal.h"
+#include "cli/sync/watch/pacing_internal.h"
 #include "tests/unit/test.h"
 
 #define SECOND_MS 1000

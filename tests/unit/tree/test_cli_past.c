@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "cli/term/losses.h"
-#include "cli/tree/base_file.h"
-#include "cli/tree/past.h"
+#include "cli/sync/base_file.h"
+#include "cli/tree/plan/past.h"
 #include "node/system/system.h"
 #include "tests/unit/scratch.h"
 

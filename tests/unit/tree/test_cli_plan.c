@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/tree/plan.h"
+#include "cli/tree/plan/plan.h"
 #include "crypto/minmax.h"
 #include "tests/unit/test.h"
 

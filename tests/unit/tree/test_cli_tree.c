@@ -6,9 +6,9 @@
 #include "cli/term/meta_args.h"
 #include "crypto/count_of.h"
 #include "node/base/name_escape.h"
-#include "cli/tree/filter.h"
-#include "cli/tree/filter_file.h"
-#include "cli/tree/hard_links.h"
+#include "cli/tree/plan/filter.h"
+#include "cli/tree/list/filter_file.h"
+#include "cli/tree/plan/hard_links.h"
 #include "node/wire/name.h"
 #include "tests/unit/test.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/tree/local_names.h"
+#include "cli/tree/plan/local_names.h"
 #include "crypto/count_of.h"
 #include "node/base/time_units.h"
 #include "tests/unit/test.h"

@@ -1,7 +1,7 @@
 /* The second reading that a pattern has on Windows. */
 #include <stdlib.h>
 
-#include "cli/tree/filter.h"
+#include "cli/tree/plan/filter.h"
 #include "crypto/errors.h"
 #include "tests/unit/test.h"
 

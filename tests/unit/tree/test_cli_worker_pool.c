@@ -1,7 +1,7 @@
 /* The pool limits the bytes in flight. Each job waits until as many run as should fit, so a lower limit hangs. */
 #include <unistd.h>
 
-#include "cli/tree/worker_pool.h"
+#include "cli/tree/copy/worker_pool.h"
 #include "crypto/minmax.h"
 #include "tests/unit/test.h"
 

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/tree/base_file.h"
-#include "cli/twoway/merge_internal.h"
+#include "cli/sync/base_file.h"
+#include "cli/sync/twoway/merge_internal.h"
 #include "node/base/codec.h"
 #include "tests/unit/test.h"
 

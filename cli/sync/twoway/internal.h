@@ -1,0 +1,154 @@
+/* The state of a two-way sync and of its passes. A function that returns an int prints its errors, and returns an exit
+ * code. */
+#ifndef SHOAL_TWOWAY_INTERNAL_H
+#define SHOAL_TWOWAY_INTERNAL_H
+
+#include "cli/term/json.h"
+#include "cli/tree/copy/reuse.h"
+#include "cli/sync/twoway/merge_internal.h"
+#include "cli/sync/twoway/two_way.h"
+
+#define HOME_BASE "base"
+#define HOME_SWAP "swap" /* files on their way into or out of the tree */
+#define HOME_TRASH "trash"
+#define SLOT_NAME_SIZE 64
+#define LARGE_PASSES_MAX 4
+
+struct two_way_counts {
+    uint64_t stored, fetched, removed, trashed, size, sent, already_stored; /* these add up over passes */
+    uint64_t unchanged, held, skipped, failed, passes;
+};
+
+/* Only the holder of `mutex` uses the rest. A pass of large files releases it while it reads and copies. */
+struct two_way {
+    struct two_way_params params;
+    struct tree source; /* the directory, with the kind of store.c */
+    struct tree_kind_ops source_kind;
+    char host[HOST_NAME_MAX + 1];
+    int watcher_lock;
+    pthread_mutex_t mutex;
+
+    /* home.c. These descriptors are open only during passes, so that the disk can be unmounted. */
+    unsigned users;
+    int root, home, swap;
+    bool has_base;
+    bool is_copy;                  /* the base is from another home, and so is its bookmark */
+    uint64_t identity, base_stamp; /* of the home; of the file from which `base` is */
+    struct sync_base base;
+    struct volume volume;
+
+    uint64_t generation; /* of the base; it changes with each doubt */
+    struct loss_memory memory[SIDES];
+    struct two_way_pass *large[LARGE_PASSES_MAX];
+    struct key_set failed_large;
+    struct key_set unfitting_large; /* those of them that lack space */
+    uint64_t retry_ms, backoff_ms;  /* of those */
+    uint64_t unthinned_bytes;       /* in the trash */
+    struct two_way_counts counts;   /* of a single run */
+    struct shoal *spare;            /* the handle of the last pass, or NULL; no large pass uses it */
+    uint64_t spare_until_ms;
+    struct json_writer json;
+};
+
+struct two_way_pass {
+    struct two_way *sync;
+    struct tree_pass hooks; /* of a watcher; otherwise only `interrupt_fd` is set */
+    struct tree_scope scope;
+    /* The executors of cli/tree see the same two listings as a store and as a restore. */
+    struct tree_options up_options, down_options;
+    struct transfer up, down;
+    struct reuse_index reusable;
+    struct merge merge;
+    uint64_t generation;
+    bool is_entered, is_large, must_repeat, has_steps;
+    struct two_way_counts counts;
+    /* Of a pass of large files: */
+    pthread_t thread;
+    struct key_set claimed, claimed_sizes;
+    bool has_ended;
+};
+
+#define EACH_ITEM(item, pass) \
+    for (struct merge_item *item = merge_first(&(pass)->merge); item != merge_end(&(pass)->merge); item++)
+
+/* home.c. Each home_enter needs a home_leave, also after an error. Before the first base, `home` stays negative. */
+int home_enter(struct two_way *sync);
+int home_create(struct two_way *sync, const struct tree_entries *local);
+int home_save(struct two_way *sync);
+void home_leave(struct two_way *sync);
+void home_doubt(struct two_way *sync, const char *cause);
+void home_adopt_copy(struct two_way *sync); /* once it has a bookmark of its own */
+int home_lock_watcher(struct two_way *sync);
+
+/* evidence.c. `connections` is shoal_connections from before the listing or the puts. */
+int evidence_check(struct two_way_pass *pass, uint64_t connections);
+bool evidence_covers_puts(struct two_way_pass *pass, uint64_t connections);
+
+/* pass.c */
+struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks);
+bool pass_is_claimed(const struct two_way *sync, uint64_t key); /* by a pass of large files */
+int pass_begin(struct two_way_pass *pass);
+int pass_run_batches(struct two_way_pass *pass);
+int pass_run_deletions(struct two_way_pass *pass);
+void pass_tidy(struct two_way_pass *pass);   /* the trash and the spare space, after its last step */
+void pass_shrink(struct two_way_pass *pass); /* to the items that its claimed files need */
+/* Leaves its handle to the next pass. */
+void pass_keep_handle(struct two_way_pass *pass);
+void pass_free(struct two_way_pass *pass);
+typedef int item_work(struct two_way_pass *pass, struct pool_worker *worker, struct merge_item *item);
+typedef bool item_test(struct merge_item *item);
+int pass_run_workers(struct two_way_pass *pass, item_test *takes, item_work *work);
+/* Ends an item with an errno, which is printed when the pass ends. Returns CLI_FAILED. */
+int item_fail(struct merge_item *item, int error);
+
+/* read.c */
+int read_listings(struct two_way_pass *pass);
+int read_contents(struct two_way_pass *pass);
+int read_flush_directories(struct two_way_pass *pass);
+uint64_t read_stamp(const struct volume *volume, const struct stat *st);
+bool read_is_as_listed(const struct two_way_pass *pass, const struct merge_item *item, const struct stat *st);
+
+/* local.c. These set the state of their item. A slot is a name in HOME_SWAP. */
+void local_name_slot(const struct merge_item *item, char out[SLOT_NAME_SIZE]);
+/* Returns whether the local path is as listed, and may be replaced now. */
+bool local_check(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name);
+void local_install(const struct two_way_pass *pass, struct merge_item *item, const char *slot);
+void local_apply(const struct two_way_pass *pass, struct merge_item *item); /* any step that needs no download */
+arrival_test local_has_arrived;                                             /* takes the sync */
+int local_recover(struct two_way *sync);
+/* As renameat, but it fails with EEXIST instead of replacing a file. Returns false with errno set. */
+bool local_rename_new(int from_directory, const char *from, int to_directory, const char *to);
+
+int fetch_files(struct two_way_pass *pass); /* fetch.c */
+
+/* store.c */
+void store_init_source(struct two_way *sync);
+int store_put(struct two_way_pass *pass, bool directories);
+int store_remove(struct two_way_pass *pass);
+
+/* trash.c. The first returns false with errno set. */
+bool trash_take(const struct two_way *sync, const char *slot, const char *path);
+void trash_expire(const struct two_way *sync);
+void trash_thin(const struct two_way *sync);
+/* These take the oldest files, until they have that many bytes. They return the bytes that they have found or freed. */
+uint64_t trash_measure(const struct two_way *sync, uint64_t bytes);
+uint64_t trash_shrink(const struct two_way *sync, uint64_t bytes);
+
+/* space.c */
+bool space_is_error(int error);
+void space_prepare(struct two_way_pass *pass); /* before the first step of a whole pass */
+void space_keep_spare(const struct two_way *sync);
+void space_relax(const struct two_way *sync); /* after a whole pass in which all files have fitted */
+/* Takes the errno of a failed write. Returns whether another attempt may succeed. */
+bool space_free_for_base(const struct two_way *sync, int error);
+void space_plan(struct two_way_pass *pass); /* frees the space for the due steps, and fails those that do not fit */
+bool space_is_exhausted(const struct two_way *sync); /* a running download must end */
+void space_review(struct two_way_pass *pass);        /* after those steps */
+
+/* report.c */
+void report_step(struct two_way_pass *pass, const struct merge_item *item); /* once it is done */
+void report_problems(struct two_way_pass *pass);
+void report_summary(const struct two_way_pass *last, bool is_complete);
+void report_short_retention(struct two_way_pass *pass);
+
+#endif

@@ -1,0 +1,431 @@
+/* The steps that change the directory. No file is overwritten or removed in place. It first moves to HOME_SWAP, where
+ * no user can write it by its name, and is inspected there:
+ *
+ *   new file ──▶ slot ◀── exchange ──▶ path          slot ──as listed──▶ trash, unless it has moved
+ *                                                         └──edited───▶ a conflict name beside its path */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/tree/plan/file_time.h"
+#include "cli/tree/disk/live_files.h"
+#include "cli/tree/disk/metadata_io.h"
+#include "cli/tree/list/remote_index.h"
+#include "cli/tree/list/scan.h"
+#include "cli/tree/disk/tick.h"
+#include "cli/sync/twoway/internal.h"
+#include "crypto/check.h"
+#include "node/base/time_units.h"
+#include "node/system/libc.h"
+#include "node/system/system.h"
+
+#define NAME_ATTEMPTS 100
+#define STORED_NAME_SIZE (2 * PATH_MAX)
+#define ARRIVAL_MS 3600000 /* The two halves of a move may come in different passes. */
+#define UNKNOWN_PATH "recovered"
+
+bool local_rename_new(int from_directory, const char *from, int to_directory, const char *to) {
+    struct stat st;
+    if (sys_rename(from_directory, from, to_directory, to, SYS_RENAME_NEW)) {
+        return true;
+    }
+    if (errno != ENOTSUP) {
+        return false;
+    }
+    if (fstatat(to_directory, to, &st, AT_SYMLINK_NOFOLLOW) == 0) {
+        errno = EEXIST;
+    }
+    return errno == ENOENT && renameat(from_directory, from, to_directory, to) == 0;
+}
+
+/* ---- conflict names ---------------------------------------------------------------------------------------------- */
+
+static void name_beside(const struct two_way *sync, const char *path, const char *name, char out[STORED_NAME_SIZE]) {
+    const char *folder = sync->params.folder->root;
+    (void)snprintf(out, STORED_NAME_SIZE, "%s%.*s%s", folder, (int)(sys_base_name(path) - path), path, name);
+}
+
+static bool can_be_stored(const char *stored) {
+    return strlen(strchr(stored, '/') + 1) <= SHOAL_FILE_KEY_MAX && remote_name_fits_encrypted(stored);
+}
+
+/* A machine with the same host name may be about to remove a stored file of this name and content. Returns false with
+ * errno set. */
+static bool is_free_in_folder(struct shoal *shoal, const char *stored) {
+    const int status = shoal ? shoal_finish(shoal_stat(shoal, stored, NULL)) : SHOAL_ERR_NOT_FOUND;
+    errno = status == 0 ? EEXIST : ESTALE;
+    return status != 0 && !shoal_status_is_transient(status);
+}
+
+static bool take_conflict_name(const struct two_way *sync, int from_directory, const char *from, int parent,
+                               const char *path, const char *name) {
+    if (!local_rename_new(from_directory, from, parent, name)) {
+        return false;
+    }
+    cli_warning("%s/%s was changed in two places; one version is now %s", sync->params.directory->root, path, name);
+    return true;
+}
+
+/* Moves a file beside `path`, whose directory is `parent`. `shoal` is NULL for a local edit that is not stored yet.
+ * Returns false with errno set. */
+static bool set_aside(const struct two_way *sync, struct shoal *shoal, int from_directory, const char *from, int parent,
+                      const char *path, const struct digest *digest) {
+    struct conflict_naming naming = {sync->host, *digest, 0, sync->volume.name_max ? sync->volume.name_max : NAME_MAX};
+    const char *own = sys_base_name(path);
+    char name[NAME_MAX + 1], stored[STORED_NAME_SIZE];
+    for (errno = EEXIST; errno == EEXIST && naming.attempt < NAME_ATTEMPTS; naming.attempt++) {
+        conflict_name(own, &naming, name);
+        name_beside(sync, path, name, stored);
+        if (!can_be_stored(stored)) {
+            naming.size_max = strlen(own);
+            conflict_name(own, &naming, name);
+            name_beside(sync, path, name, stored);
+        }
+        if (is_free_in_folder(shoal, stored) && take_conflict_name(sync, from_directory, from, parent, path, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A listing is no snapshot, so it can have both a file and the directory that has replaced it. */
+static bool resolve_conflict(const struct two_way_pass *pass, const struct merge_item *item, int from_directory,
+                             const char *from, int parent) {
+    const struct tree_entry *file = item_entry(item), *stored = item->entry[SIDE_STORED];
+    struct shoal *shoal = pass->up.target_side.shoal;
+    CHECK(file);
+    if (stored && shoal_finish(shoal_stat(shoal, stored->name, NULL)) == SHOAL_ERR_NOT_FOUND) {
+        errno = ESTALE;
+        return false;
+    }
+    const char *copy = merge_find_stored_copy(&pass->merge, item);
+    if (copy && take_conflict_name(pass->sync, from_directory, from, parent, file->path, copy)) {
+        return true;
+    }
+    return set_aside(pass->sync, shoal, from_directory, from, parent, file->path, &file->digest);
+}
+
+static bool digest_slot(const struct two_way *sync, const char *slot, struct digest *out) {
+    struct tree_entries one = {0};
+    struct tree_entry *entry = entries_add(&one, slot, false);
+    struct stat st;
+    bool is_read = fstatat(sync->swap, slot, &st, AT_SYMLINK_NOFOLLOW) == 0;
+    if (is_read) {
+        entry->metadata.mode = st.st_mode;
+        entry->size = (uint64_t)st.st_size;
+        errno = EISDIR;
+        is_read = !S_ISDIR(st.st_mode) && scan_digest(sync->swap, entry, out);
+    }
+    const int error = errno;
+    entries_release(&one);
+    errno = error;
+    return is_read;
+}
+
+/* Brings an edited file back from its slot. Its directory may be gone. */
+static bool bring_back(const struct two_way *sync, const char *slot, const char *path) {
+    struct digest digest = {0};
+    const char *name;
+    (void)digest_slot(sync, slot, &digest);
+    const int parent = safe_open_parent(sync->root, path, &name);
+    const bool is_beside = parent >= 0 && set_aside(sync, NULL, sync->swap, slot, parent, path, &digest);
+    sys_close(parent);
+    return is_beside || set_aside(sync, NULL, sync->swap, slot, sync->root, sys_base_name(path), &digest);
+}
+
+/* ---- after a kill ------------------------------------------------------------------------------------------------ */
+
+void local_name_slot(const struct merge_item *item, char out[SLOT_NAME_SIZE]) {
+    char unique[TEMP_NAME_SIZE];
+    temp_name(unique);
+    (void)snprintf(out, SLOT_NAME_SIZE, "%016" PRIx64 "%s", item->key, unique);
+}
+
+static bool recover_slot(struct two_way *sync, const char *slot) {
+    const uint64_t key = strtoull(slot, NULL, 16);
+    const char *path = rows_path_of_intent(&sync->base, key);
+    struct intent_row intent;
+    struct agreed_row row;
+    struct digest digest;
+    if (pass_is_claimed(sync, key)) {
+        return true;
+    }
+    if (!path) {
+        return bring_back(sync, slot, UNKNOWN_PATH);
+    }
+    if (!digest_slot(sync, slot, &digest)) {
+        return errno != EIO && bring_back(sync, slot, path);
+    }
+    CHECK(rows_get_intent(&sync->base, key, path, &intent));
+    const bool is_download = !intent.deletes && digest_equal(&digest, &intent.result.digest);
+    const bool is_agreed = rows_get(&sync->base, key, path, &row) && digest_equal(&digest, &row.digest);
+    return is_download || is_agreed ? trash_take(sync, slot, path) : bring_back(sync, slot, path);
+}
+
+int local_recover(struct two_way *sync) {
+    struct tree_entries names = {0};
+    int error = scan_names(sync->swap, &names);
+    for (size_t i = 1; error == 0 && i < names.count; i++) {
+        if (names.all[i]->path[0] != '.' && !recover_slot(sync, names.all[i]->path)) {
+            error = errno;
+        }
+    }
+    entries_release(&names);
+    /* The renames of a killed run must be durable before their intents go. */
+    const bool must_flush = error == 0 && base_count(&sync->base, BASE_INTENT) > 0;
+    if (must_flush && !sys_sync_directory(sync->swap, ".") && errno != EINVAL) {
+        error = errno;
+    }
+    if (error != 0) {
+        cli_error("%s/" TWO_WAY_HOME "/" HOME_SWAP ": %s", sync->params.directory->root, strerror(error));
+        return CLI_FAILED;
+    }
+    return CLI_DONE;
+}
+
+/* ---- replacing and deleting -------------------------------------------------------------------------------------- */
+
+static bool has_exact_name(int directory, const char *name) {
+    struct tree_entries names = {0};
+    (void)scan_names(directory, &names);
+    const bool is_found = entries_find(&names, name, false) != NULL;
+    entries_release(&names);
+    return is_found;
+}
+
+/* A user may have created this very name since the listing. */
+static void fail_to_create(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name,
+                           int error) {
+    (void)item_fail(item, error);
+    item->is_obstructed = error == EEXIST;
+    if (error == EEXIST && (pass->merge.volume.limits & VOLUME_MERGES_NAMES) && !has_exact_name(parent, name)) {
+        item->state = ITEM_FAILED;
+        item->cause = "this disk takes another spelling for the same name: rename one of the two on another machine";
+    }
+}
+
+bool local_check(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {
+    const struct tree_entry *local = item->entry[SIDE_LOCAL];
+    struct stat st;
+    if (item->step == STEP_FETCH_ASIDE) {
+        return true;
+    }
+    if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return (!local && errno == ENOENT) || item_fail(item, errno) == CLI_DONE;
+    }
+    if (!local) {
+        fail_to_create(pass, item, parent, name, EEXIST);
+    } else if (!read_is_as_listed(pass, item, &st)) {
+        item->state = ITEM_STALE;
+    } else if (S_ISREG(st.st_mode) && live_find_writer(parent, name) == WRITER_PRESENT) {
+        item->state = ITEM_BUSY;
+    }
+    return item->state == ITEM_OPEN;
+}
+
+bool local_has_arrived(void *ctx, const char *path, const struct agreed_row *row) {
+    const struct two_way *sync = ctx;
+    struct stat st;
+    if (fstatat(sync->root, path, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return false;
+    }
+    const bool is_recent = metadata_time_of(&st.st_ctim) / NS_PER_MS + ARRIVAL_MS > sys_wall_ms();
+    return is_recent && read_stamp(&sync->volume, &st) == row->stamp[SIDE_LOCAL];
+}
+
+static bool discard(const struct two_way *sync, const struct merge_item *item, const char *slot) {
+    if (item->is_moved) {
+        return unlinkat(sync->swap, slot, 0) == 0;
+    }
+    return trash_take(sync, slot, item_entry(item)->path);
+}
+
+/* A rename changes the ctime. local_check has just compared that. */
+static void retire(const struct two_way_pass *pass, struct merge_item *item, const char *slot) {
+    const struct tree_entry *local = item->entry[SIDE_LOCAL];
+    struct stat st;
+    if (fstatat(pass->sync->swap, slot, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        (void)item_fail(item, errno == ENOENT ? EIO : errno);
+        return;
+    }
+    const bool is_same_inode = st.st_ino == local->inode || pass->merge.volume.basis != VOLUME_NATIVE;
+    const bool is_as_listed = is_same_inode && !S_ISDIR(st.st_mode) && (uint64_t)st.st_size == local->size &&
+                              metadata_time_of(&st.st_mtim) == local->metadata.mtime_ns;
+    if (!(is_as_listed ? discard(pass->sync, item, slot) : bring_back(pass->sync, slot, local->path))) {
+        (void)item_fail(item, errno);
+    }
+    item->must_repeat |= !is_as_listed;
+}
+
+/* Without an exchange, the path is missing for a moment. Its intent keeps a kill there from looking like a deletion. */
+static void replace(const struct two_way_pass *pass, struct merge_item *item, const char *slot, int parent,
+                    const char *name) {
+    const int swap = pass->sync->swap;
+    char displaced[SLOT_NAME_SIZE];
+    if (sys_rename(swap, slot, parent, name, SYS_RENAME_EXCHANGE)) {
+        item->has_touched = true;
+        retire(pass, item, slot);
+        return;
+    }
+    local_name_slot(item, displaced);
+    if (errno != ENOTSUP || renameat(parent, name, swap, displaced) != 0) {
+        (void)item_fail(item, errno);
+        return;
+    }
+    item->has_touched = true;
+    if (!local_rename_new(swap, slot, parent, name)) {
+        (void)item_fail(item, errno);
+        (void)unlinkat(swap, slot, 0);
+    }
+    retire(pass, item, displaced);
+}
+
+/* Any later write gives the file another time, unless its own time is the present one. */
+static void stamp_download(const struct two_way_pass *pass, struct merge_item *item, const struct stat *written,
+                           int parent, const char *name) {
+    const struct volume *volume = &pass->merge.volume;
+    struct stat st;
+    item->stamp[SIDE_LOCAL] = 0;
+    item->local_time_ns = metadata_time_of(&written->st_mtim);
+    if (item->step == STEP_FETCH_ASIDE || fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return;
+    }
+    const bool is_same_inode = st.st_ino == written->st_ino || volume->basis != VOLUME_NATIVE;
+    const bool is_as_written = is_same_inode && st.st_size == written->st_size && st.st_mode == written->st_mode &&
+                               metadata_time_of(&st.st_mtim) == item->local_time_ns;
+    if (is_as_written && tick_left_ms(volume, item->local_time_ns) == 0) {
+        item->stamp[SIDE_LOCAL] = read_stamp(volume, &st);
+    }
+}
+
+static void place(const struct two_way_pass *pass, struct merge_item *item, const char *slot, int parent,
+                  const char *name) {
+    const struct two_way *sync = pass->sync;
+    if (item->entry[SIDE_LOCAL]) {
+        replace(pass, item, slot, parent, name);
+        return;
+    }
+    if (item->step == STEP_FETCH_ASIDE) {
+        item->has_touched = resolve_conflict(pass, item, sync->swap, slot, parent);
+    } else {
+        item->has_touched = local_rename_new(sync->swap, slot, parent, name);
+    }
+    if (!item->has_touched) {
+        fail_to_create(pass, item, parent, name, errno);
+    }
+}
+
+void local_install(const struct two_way_pass *pass, struct merge_item *item, const char *slot) {
+    const struct two_way *sync = pass->sync;
+    struct stat written;
+    const char *name;
+    const int parent = safe_open_parent(sync->root, item_entry(item)->path, &name);
+    if (parent < 0 || fstatat(sync->swap, slot, &written, AT_SYMLINK_NOFOLLOW) != 0) {
+        (void)item_fail(item, errno);
+    } else if (local_check(pass, item, parent, name)) {
+        place(pass, item, slot, parent, name);
+        if (item->state == ITEM_OPEN) {
+            stamp_download(pass, item, &written, parent, name);
+            item->state = ITEM_APPLIED;
+        }
+    }
+    if (!item->has_touched && unlinkat(sync->swap, slot, 0) != 0) {
+        item->has_touched = true; /* The recovery needs its intent. */
+    }
+    sys_close(parent);
+}
+
+static void trash_file(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {
+    char slot[SLOT_NAME_SIZE];
+    local_name_slot(item, slot);
+    if (renameat(parent, name, pass->sync->swap, slot) != 0) {
+        (void)item_fail(item, errno);
+        return;
+    }
+    item->has_touched = true;
+    retire(pass, item, slot);
+}
+
+/* ---- directories and metadata ------------------------------------------------------------------------------------ */
+
+/* A write during this step could hide behind the new stamp, so the next pass reads the file again. */
+static int set_metadata(const struct two_way_pass *pass, struct merge_item *item, int fd) {
+    const struct tree_entry *stored = item->entry[SIDE_STORED];
+    struct stat st;
+    if (fstat(fd, &st) != 0) {
+        return errno;
+    }
+    const uint16_t mode = travelling_mode(st.st_mode, stored->is_directory);
+    if (item->entry[SIDE_LOCAL] && !stored->is_directory && !read_is_as_listed(pass, item, &st)) {
+        return ESTALE;
+    }
+    const bool has_modes = !(pass->merge.volume.limits & VOLUME_NO_MODES);
+    if (has_modes && item->mode == MODE_UNKNOWN) {
+        item->mode = mode;
+    }
+    if (has_modes && item->local_mode != item->mode && fchmod(fd, (st.st_mode & S_ISGID) | item->mode) != 0) {
+        return errno;
+    }
+    if (!stored->is_directory && stored->metadata.mode != 0) {
+        if (metadata_set_time(fd, NULL, stored->metadata.mtime_ns) != 0 || fstat(fd, &st) != 0) {
+            return errno;
+        }
+        item->local_time_ns = metadata_time_of(&st.st_mtim);
+    }
+    item->stamp[SIDE_LOCAL] = 0;
+    return fsync(fd) == 0 || errno == EINVAL ? 0 : errno;
+}
+
+static void adjust(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {
+    const int fd = safe_open(parent, name, O_RDONLY | (item_entry(item)->is_directory ? O_DIRECTORY : O_NONBLOCK));
+    const int error = fd < 0 ? errno : set_metadata(pass, item, fd);
+    if (error != 0) {
+        (void)item_fail(item, error);
+    }
+    sys_close(fd);
+}
+
+static void apply_to_directory(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {
+    const bool has_mode = SYS_HAS_MODES && item->mode != MODE_UNKNOWN;
+    if (item->step == STEP_TRASH) {
+        if (unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != ENOENT) {
+            (void)item_fail(item, errno);
+        }
+    } else if (item->step == STEP_FETCH && mkdirat(parent, name, has_mode ? item->mode : ACCESSPERMS) != 0) {
+        fail_to_create(pass, item, parent, name, errno);
+    } else {
+        item->has_touched = true;
+        adjust(pass, item, parent, name);
+    }
+}
+
+static void apply_to_file(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {
+    if (item->step == STEP_ADJUST) {
+        adjust(pass, item, parent, name);
+    } else if (!local_check(pass, item, parent, name)) {
+        return;
+    } else if (item->step == STEP_TRASH) {
+        trash_file(pass, item, parent, name);
+    } else if (!resolve_conflict(pass, item, parent, name, parent)) {
+        (void)item_fail(item, errno);
+    }
+}
+
+void local_apply(const struct two_way_pass *pass, struct merge_item *item) {
+    const char *name;
+    const int parent = safe_open_parent(pass->sync->root, item_entry(item)->path, &name);
+    if (parent < 0) {
+        (void)item_fail(item, errno);
+    } else if (item_entry(item)->is_directory) {
+        apply_to_directory(pass, item, parent, name);
+    } else {
+        apply_to_file(pass, item, parent, name);
+    }
+    sys_close(parent);
+    if (item->state == ITEM_OPEN) {
+        item->state = ITEM_APPLIED;
+    }
+}

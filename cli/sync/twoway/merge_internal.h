@@ -1,0 +1,223 @@
+/* The planner of a two-way sync: from two listings and the base to a step for each path. Pure. README.md has the rules.
+ *
+ *   NEW ──merge_admit──▶ OPEN ──the step──▶ APPLIED ──merge_record──▶ DONE
+ *                         └──▶ STALE, BUSY or FAILED                              LEFT_OUT and FORBIDDEN never change
+ */
+#ifndef SHOAL_TWOWAY_MERGE_H
+#define SHOAL_TWOWAY_MERGE_H
+
+#include "cli/tree/plan/filter.h"
+#include "cli/tree/plan/key_set.h"
+#include "cli/tree/plan/scope.h"
+#include "cli/sync/twoway/rows_internal.h"
+#include "node/system/libc.h"
+
+/* The owner keeps all rights to a directory, or the sync could not fill it. Its sticky bit restricts access. */
+static inline uint16_t travelling_mode(uint32_t mode, bool is_directory) {
+    return (uint16_t)(is_directory ? (mode & (ACCESSPERMS | S_ISVTX)) | S_IRWXU : mode & ACCESSPERMS);
+}
+
+enum __attribute__((packed)) item_state {
+    ITEM_NEW,     /* its content is not known yet */
+    ITEM_OPEN,    /* it gets a step in each plan */
+    ITEM_APPLIED, /* the base does not have its result yet */
+    ITEM_DONE,
+    ITEM_STALE,    /* a side has changed since the listing */
+    ITEM_BUSY,     /* a program is writing it */
+    ITEM_DEFERRED, /* another pass has it, or will get it */
+    ITEM_FAILED,
+    ITEM_LEFT_OUT,
+    ITEM_FORBIDDEN /* a side cannot hold it */
+};
+
+enum __attribute__((packed)) merge_step {
+    STEP_NONE,
+    STEP_WAIT,   /* for another path */
+    STEP_HOLD,   /* in place of a deletion */
+    STEP_RECORD, /* the sides agree */
+    STEP_PUT,
+    STEP_FETCH,
+    STEP_ADJUST,      /* set the local mode and time */
+    STEP_SET_ASIDE,   /* give the local file its conflict name */
+    STEP_FETCH_ASIDE, /* fetch the stored file under its conflict name */
+    STEP_REMOVE,
+    STEP_TRASH
+};
+
+struct merge_item {
+    struct tree_entry *entry[SIDES]; /* NULL: it is absent */
+    struct merge_item *parent;
+    uint64_t key, stamp[SIDES];
+    uint64_t local_time_ns;    /* this, the stamps and `local_mode` follow the steps */
+    uint64_t received_bytes;   /* of its download */
+    const char *cause;         /* of a failure that is still to be printed; or NULL */
+    int error;                 /* likewise, as an errno */
+    uint16_t local_mode, mode; /* permissions, or MODE_UNKNOWN; `mode` is what both sides will have */
+    enum item_state state;
+    enum merge_step step;
+    bool is_passive;    /* a directory that the filter takes only for its content */
+    bool must_read;     /* the local file, for its digest */
+    bool must_resolve;  /* the stored digest, which may not be that of the content */
+    bool must_describe; /* the stored mode may hide an ACL */
+    bool is_obstructed; /* its step waits until a name or space is free */
+    bool is_in_the_way; /* it has a name that another item needs */
+    bool lacks_space;   /* it has failed for that reason */
+    bool is_moved;      /* it is to be trashed, but the directory has it under a new path */
+    bool has_touched;   /* its local step may have had an effect */
+    bool must_flush;    /* a local directory */
+    bool must_repeat;   /* it is done, but needs a further pass */
+    /* Of a directory, from the steps below it: */
+    bool is_needed, is_pinned, awaits, holds, loses_stored, has_content;
+    bool blocks[SIDES]; /* nothing can be written into it there */
+};
+
+/* What a watcher remembers of recent deletions, so that a slow `rm -r` counts as one. */
+struct loss_memory {
+    uint64_t peak, lost, since_ms;
+    bool was_held;
+};
+
+struct merge_options {
+    bool holds, allows_empty, restores_held;
+    uint64_t max_delete;
+};
+
+struct merge {
+    struct sync_base *base;
+    struct volume volume;
+    struct merge_options options;
+    struct merge_item *items; /* in the order of the listings, so the first is the root */
+    size_t count;
+    bool may_hide_losses;    /* set by the caller: a missing stored file may have been lost, and not deleted */
+    bool is_holding[SIDES];  /* merge_judge has held files of this side */
+    uint64_t refused_losses; /* beyond --max-delete */
+};
+
+static inline const struct tree_entry *item_entry(const struct merge_item *item) {
+    return item->entry[SIDE_LOCAL] ? item->entry[SIDE_LOCAL] : item->entry[SIDE_STORED];
+}
+
+static inline struct row_path item_path(const struct merge_item *item) {
+    return (struct row_path){item_entry(item)->path, item_entry(item)->is_directory};
+}
+
+/* The items below the root. There are none before merge_begin. */
+static inline struct merge_item *merge_first(const struct merge *m) {
+    return m->items ? m->items + 1 : NULL;
+}
+
+static inline struct merge_item *merge_end(const struct merge *m) {
+    return m->items ? m->items + m->count : NULL;
+}
+
+static inline void item_lacks_space(struct merge_item *item, int error) {
+    item->state = ITEM_FAILED;
+    item->error = error;
+    item->lacks_space = item->is_obstructed = true;
+}
+
+static inline bool step_deletes(enum merge_step step) {
+    return step == STEP_REMOVE || step == STEP_TRASH;
+}
+
+static inline bool step_downloads(enum merge_step step) {
+    return step == STEP_FETCH || step == STEP_FETCH_ASIDE;
+}
+
+static inline bool step_copies(enum merge_step step) {
+    return step == STEP_PUT || step_downloads(step);
+}
+
+static inline enum side step_target(enum merge_step step) {
+    return step == STEP_PUT || step == STEP_REMOVE ? SIDE_STORED : SIDE_LOCAL;
+}
+
+/* ---- items.c: pairs the listings, and selects the files to read ---- */
+
+struct batch_limits {
+    uint64_t files, bytes;
+    uint64_t large_size; /* Such files stay new. */
+};
+
+uint64_t stamp_of_local(const struct volume *volume, uint64_t inode, uint64_t size, uint64_t mtime_ns,
+                        uint64_t ctime_ns);
+uint64_t stamp_of_stored(struct file_stamp version);
+/* The first three members are set. It also drops the rows of the paths that both sides lack. */
+void merge_begin(struct merge *m, struct tree_entries *listings[SIDES], struct tree_scope *scope,
+                 struct filter *filter);
+/* Drops the items of the files whose entries the function selects. */
+void merge_remove(struct merge *m, bool (*selects)(const struct tree_entry *entry));
+void merge_release(struct merge *m);
+bool merge_is_quiet(const struct merge *m); /* both sides are as the base has them */
+/* Opens a batch of items. Returns whether another call would open more. */
+bool merge_admit(struct merge *m, struct batch_limits limits);
+
+/* ---- unseen.c ---- */
+
+void unseen_mark_copy(struct sync_base *base);
+void unseen_mark_excluded(struct sync_base *base, struct filter *filter);
+void unseen_mark_hidden(struct sync_base *base, const struct tree_entries *local);
+
+/* ---- merge.c ---- */
+
+uint16_t merge_stored_mode(const struct merge_item *item);
+/* Gives each open file its step. Deletions are proposals until merge_judge has seen them. */
+void merge_plan_files(struct merge *m);
+/* Follows the files' steps, and finds the steps that must wait for a free name. */
+void merge_plan_directories(struct merge *m);
+/* Returns the name of a stored conflict copy that seems to have this file's content, and is not local yet; or NULL. */
+const char *merge_find_stored_copy(const struct merge *m, const struct merge_item *item);
+/* Whether the step can run now. Call it in the order of the items. */
+bool merge_is_due(struct merge_item *item, bool deletes);
+void merge_write_intents(struct merge *m, bool deletes);
+/* Writes the results to the base. Those of puts stay intents, unless a bookmark covers them. Returns whether a result
+ * needs a further pass. */
+bool merge_record(struct merge *m, bool has_bookmark);
+
+/* ---- deletions.c ---- */
+
+/* Holds the deletions that look like an accident, and delays those whose content has not reached its new path.
+ * `busy_sizes` are those of the files that other passes are copying. */
+void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_set *busy_sizes, uint64_t now_ms);
+
+/* Returns whether the local file of this row is as the row has it, and has just arrived. */
+typedef bool arrival_test(void *ctx, const char *path, const struct agreed_row *row);
+/* Follows merge_judge, and leaves `is_moved` only to the files whose new path passes the test. */
+void merge_confirm_moves(struct merge *m, arrival_test *has_arrived, void *ctx);
+
+/* ---- fit.c ---- */
+
+struct disk_budget {
+    uint64_t bytes; /* that are free, or can be freed */
+    uint64_t reserve_bytes, block_bytes;
+    int error; /* the errno of a file that does not fit */
+};
+
+uint64_t merge_needed_bytes(struct merge *m, uint64_t block_bytes); /* for all local copies that are due */
+/* Fails those that do not fit. Returns the bytes of the others. */
+uint64_t merge_fit(struct merge *m, struct disk_budget budget);
+
+/* ---- surplus.c ---- */
+
+/* Takes a listing of the trash, whose paths are TIME/PATH. Sets `plan.taken` for the versions that go. */
+void surplus_select(struct tree_entries *trash);
+
+/* ---- conflict_name.c ---- */
+
+#define CONFLICT_HOST_MAX 20
+
+struct conflict_naming {
+    const char *host;
+    struct digest digest;
+    unsigned attempt; /* from 0 */
+    size_t size_max;  /* in bytes; the tag may exceed it */
+};
+/* Writes STEM.conflict-HOST-DIGEST8.EXTENSION. The tag replaces any that the name has, and gets a higher number.
+ * Otherwise a file could move between two taken names for ever. */
+void conflict_name(const char *name, const struct conflict_naming *naming, char out[NAME_MAX + 1]);
+bool conflict_is_name(const char *name);
+size_t conflict_stem_size(const char *name); /* of the start that a name shares with its conflict names */
+/* Whether any machine may have given `name` to the file `original` with this content. */
+bool conflict_is_name_for(const char *name, const char *original, const struct digest *digest);
+
+#endif

@@ -1,0 +1,422 @@
+/* The phases of a pass. README.md says why they have this order.
+ *
+ *   list ──▶ evidence ──▶ for each batch: read, flush ──▶ plan ──▶ intents ──▶ steps ──▶ flush, bookmark ──▶ rows
+ *                         then, for the deletions:        plan ──▶ intents ──▶ steps ──▶ flush ────────────▶ rows */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/term/interrupt.h"
+#include "cli/sync/twoway/internal.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "node/system/system.h"
+
+/* The base is stored after each batch, so a killed run repeats at most one. */
+#define BATCH_FILES 8192
+#define BATCH_BYTES ((uint64_t)1 << 30)
+#define LARGE_SIZE ((uint64_t)8 << 20)
+/* The lookup of a path takes a round trip, and queries each partition of the bucket. It costs more than this many names
+ * of a whole listing. */
+#define LISTED_PER_LOOKUP 16
+#define MANY_PATHS_MIN 64
+#define THIN_BYTES ((uint64_t)8 << 20) /* Thinning lists the whole trash, so a partial pass waits for this many. */
+#define TRASH_ENTRY_BYTES 8192         /* with its directories */
+#define HANDLE_MS 30000                /* A router may forget an older connection without notice. */
+
+struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks) {
+    struct two_way_pass *pass = calloc(1, sizeof(*pass));
+    CHECK(pass);
+    pass->sync = sync;
+    pass->hooks = *hooks;
+    scope_init(&pass->scope, hooks->paths, hooks->path_count);
+    pass->hooks.paths = NULL;
+    pass->hooks.repeats = false;
+
+    struct tree_options *up = &pass->up_options, *down = &pass->down_options;
+    *up = *sync->params.options;
+    up->plan = (struct plan_options){PLAN_STORE, .skip_unchanged = true, .keeps_newer = true};
+    up->policy = (struct metadata_policy){0};
+    up->verbose = up->dry_run = false;
+    up->health.is_checked = !hooks->paths && sync->counts.passes == 0;
+    *down = *up;
+    down->plan.direction = PLAN_RESTORE;
+    transfer_init(&pass->up, up, &sync->source, sync->params.folder, &pass->hooks);
+    transfer_init(&pass->down, down, sync->params.folder, sync->params.directory, &pass->hooks);
+    return pass;
+}
+
+void pass_keep_handle(struct two_way_pass *pass) {
+    CHECK(!pass->sync->spare && !pass->sync->params.folder->shoal);
+    pass->sync->spare = pass->up.target_side.shoal;
+    pass->up.target_side.shoal = NULL;
+}
+
+void pass_free(struct two_way_pass *pass) {
+    if (pass->is_entered) {
+        home_leave(pass->sync);
+    }
+    pass->sync->params.options->has_warned_of_database |= pass->up_options.has_warned_of_database;
+    merge_release(&pass->merge);
+    plan_free_actions(&pass->down.plan); /* It only borrows the rest. */
+    pass->up.source_side.root = -1;
+    transfer_release(&pass->up);
+    scope_release(&pass->scope);
+    key_set_clear(&pass->claimed);
+    key_set_clear(&pass->claimed_sizes);
+    free(pass);
+}
+
+static bool is_needless(const struct tree_entry *entry) {
+    return entry->hints.is_needless;
+}
+
+/* A rival for a directory's name can obstruct it, and the content of a larger file can be reused. */
+void pass_shrink(struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        const bool is_rival = item + 1 != merge_end(&pass->merge) && item[1].key == (item->key ^ 1);
+        bool is_needed = is_rival || key_set_has(&pass->claimed, item->key);
+        for (enum side side = SIDE_LOCAL; side < SIDES; side++) {
+            is_needed |= item->entry[side] && item->entry[side]->size >= REUSE_SIZE_MIN;
+        }
+        for (enum side side = SIDE_LOCAL; side < SIDES; side++) {
+            if (item->entry[side]) {
+                item->entry[side]->hints.is_needless = !is_needed && !item->entry[side]->is_directory;
+            }
+        }
+    }
+    plan_free_actions(&pass->up.plan);
+    plan_free_actions(&pass->down.plan);
+    merge_remove(&pass->merge, is_needless);
+    entries_remove(&pass->up.source, is_needless);
+    entries_remove(&pass->up.destination, is_needless);
+    pass->down.source = pass->up.destination;
+    pass->down.destination = pass->up.source;
+}
+
+int item_fail(struct merge_item *item, int error) {
+    const bool has_changed =
+        error == ESTALE || error == ENOENT || error == ENOTDIR || error == EEXIST || error == ENOTEMPTY;
+    item->state = has_changed ? ITEM_STALE : ITEM_FAILED;
+    item->error = has_changed ? 0 : error;
+    return CLI_FAILED;
+}
+
+/* ---- workers ----------------------------------------------------------------------------------------------------- */
+
+struct item_runner {
+    struct two_way_pass *pass;
+    item_work *work;
+};
+
+static uint64_t bytes_in_flight(const struct merge_item *item) {
+    uint64_t size = 0;
+    for (enum side side = SIDE_LOCAL; side < SIDES && !step_deletes(item->step); side++) {
+        size = MAX(size, item->entry[side] ? item->entry[side]->size : 0);
+    }
+    return size;
+}
+
+static int run_item(void *ctx, struct pool_worker *worker, void *item) {
+    const struct item_runner *runner = ctx;
+    return runner->work(runner->pass, worker, item);
+}
+
+/* It fails only if the rest was not tried. */
+int pass_run_workers(struct two_way_pass *pass, item_test *takes, item_work *work) {
+    struct item_runner runner = {pass, work};
+    transfer_start_pool(&pass->up, run_item, &runner);
+    EACH_ITEM(item, pass) {
+        if (takes(item) && !pool_submit_transfer(&pass->up.pool, item, bytes_in_flight(item))) {
+            break;
+        }
+    }
+    (void)pool_finish(&pass->up.pool);
+    return pass->up.pool.gave_up;
+}
+
+static void allow_other_passes(const struct two_way_pass *pass, bool allows) {
+    if (pass->is_large) {
+        CHECK((allows ? pthread_mutex_unlock(&pass->sync->mutex) : pthread_mutex_lock(&pass->sync->mutex)) == 0);
+    }
+}
+
+/* Another pass may have emptied the base meanwhile. The listings are then from before the cause of that. */
+static bool has_own_base(const struct two_way_pass *pass) {
+    return pass->generation == pass->sync->generation;
+}
+
+/* ---- the beginning ----------------------------------------------------------------------------------------------- */
+
+bool pass_is_claimed(const struct two_way *sync, uint64_t key) {
+    for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
+        if (sync->large[i] && key_set_has(&sync->large[i]->claimed, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void prepare_items(struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        for (enum side side = SIDE_LOCAL; side < SIDES && item->state == ITEM_NEW; side++) {
+            struct tree_entry *entry = item->entry[side];
+            if (entry && pass->hooks.listed) {
+                pass->hooks.listed(pass->hooks.ctx, &pass->up, entry);
+            }
+            if (entry) {
+                entry->plan.taken = true;
+                entry->plan.is_protected = entry->counterpart != NULL; /* for the order in which reuse.c tries them */
+            }
+        }
+        const bool is_deferred = item->entry[SIDE_LOCAL] && item->entry[SIDE_LOCAL]->hints.is_deferred;
+        if (item->state == ITEM_NEW && (is_deferred || pass_is_claimed(pass->sync, item->key))) {
+            item->state = ITEM_DEFERRED;
+        }
+    }
+}
+
+static void share_listings(struct two_way_pass *pass) {
+    const struct two_way *sync = pass->sync;
+    const struct plan_options *plan = &sync->params.options->plan;
+    struct transfer *up = &pass->up, *down = &pass->down;
+    down->source = up->destination;
+    down->destination = up->source;
+    down->is_partial = up->is_partial;
+    down->source_side.shoal = up->target_side.shoal;
+    down->target_side.guard = up->source_side.guard;
+    down->target_side.root = sync->root;
+    pass->merge = (struct merge){.base = &pass->sync->base, .volume = sync->volume};
+    pass->merge.options = (struct merge_options){.holds = !sync->params.no_hold && !plan->allow_empty,
+                                                 .allows_empty = plan->allow_empty,
+                                                 .restores_held = sync->params.restores_held,
+                                                 .max_delete = plan->max_delete};
+    merge_begin(&pass->merge, (struct tree_entries *[]){&up->source, &up->destination}, &pass->scope,
+                &up->options->filter);
+}
+
+static bool has_many_paths(const struct two_way_pass *pass) {
+    const size_t count = pass->scope.paths.count;
+    return count >= MANY_PATHS_MIN && count >= base_count(&pass->sync->base, BASE_AGREED) / LISTED_PER_LOOKUP;
+}
+
+/* Changes come in bursts, and each put causes a further pass. A whole pass also checks the health of a new handle. */
+static int connect_pass(struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    struct shoal *spare = sync->spare;
+    sync->spare = NULL;
+    const bool may_reuse = spare && !scope_is_whole(&pass->scope) && sys_boot_ms() < sync->spare_until_ms;
+    if (may_reuse && shoal_finish(shoal_connect(spare)) == 0) {
+        pass->up.target_side.shoal = spare;
+        return CLI_DONE;
+    }
+    shoal_close(spare);
+    sync->spare_until_ms = sys_boot_ms() + HANDLE_MS;
+    return transfer_connect(&pass->up.target_side);
+}
+
+int pass_begin(struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    pass->is_entered = true;
+    TRY(home_enter(sync));
+    pass->up.source_side.root = sync->root;
+    TRY(connect_pass(pass));
+    const uint64_t connections = shoal_connections(pass->up.target_side.shoal);
+    const bool is_first = sync->home < 0;
+    if (is_first || has_many_paths(pass)) {
+        scope_make_whole(&pass->scope);
+    }
+    TRY(read_listings(pass));
+    if (is_first) {
+        TRY(home_create(sync, &pass->up.source));
+    }
+    pass->has_steps = sync->root < 0;
+    share_listings(pass);
+    prepare_items(pass);
+    pass->generation = sync->generation;
+    if (!pass->up.is_partial || !merge_is_quiet(&pass->merge)) {
+        TRY(evidence_check(pass, connections));
+    }
+    if (is_first) {
+        report_short_retention(pass);
+    }
+    if (!pass->up.is_partial && !sync->params.options->dry_run) {
+        trash_expire(sync);
+        space_prepare(pass);
+    }
+    return CLI_DONE;
+}
+
+/* ---- steps ------------------------------------------------------------------------------------------------------- */
+
+static bool is_local_step(const struct merge_item *item) {
+    return item->step > STEP_RECORD && step_target(item->step) == SIDE_LOCAL;
+}
+
+static void apply_small_steps(struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        if (!merge_is_due(item, false)) {
+            continue;
+        }
+        const bool is_small = is_local_step(item) && (item_entry(item)->is_directory || !step_copies(item->step));
+        if (item->step == STEP_RECORD) {
+            item->state = ITEM_APPLIED;
+        } else if (is_small && !interrupt_came(pass->up.interrupt_fd)) {
+            local_apply(pass, item);
+            (void)merge_is_due(item, false); /* A failure blocks its content. */
+        }
+    }
+}
+
+static int apply_copies(struct two_way_pass *pass) {
+    apply_small_steps(pass);
+    TRY(store_put(pass, true));
+    TRY(store_put(pass, false));
+    return fetch_files(pass);
+}
+
+static int apply_deletions(struct two_way_pass *pass) {
+    for (struct merge_item *item = pass->merge.items + pass->merge.count - 1; item > pass->merge.items; item--) {
+        if (item->state == ITEM_OPEN && item->step == STEP_TRASH && !interrupt_came(pass->up.interrupt_fd)) {
+            local_apply(pass, item);
+        }
+    }
+    return store_remove(pass);
+}
+
+static int flush_steps(struct two_way_pass *pass, bool *ret_has_puts) {
+    bool has_used_slots = false;
+    EACH_ITEM(item, pass) {
+        const bool is_applied = item->state == ITEM_APPLIED;
+        item->parent->must_flush |= is_applied && is_local_step(item);
+        has_used_slots |= is_applied && item->has_touched;
+        *ret_has_puts |= is_applied && item->step == STEP_PUT;
+    }
+    if (has_used_slots && !sys_sync_directory(pass->sync->swap, ".") && errno != EINVAL) {
+        return transfer_error(&pass->up, pass->up.from, TWO_WAY_HOME "/" HOME_SWAP, strerror(errno));
+    }
+    return read_flush_directories(pass);
+}
+
+static bool has_trashed_file(const struct merge_item *item) {
+    const struct tree_entry *local = item->entry[SIDE_LOCAL];
+    return item->state == ITEM_APPLIED && item->has_touched && local && !local->is_directory && !item->is_moved;
+}
+
+static void record(struct two_way_pass *pass, bool has_bookmark) {
+    EACH_ITEM(item, pass) {
+        if (item->state == ITEM_APPLIED) {
+            report_step(pass, item);
+        }
+        if (has_trashed_file(item)) {
+            pass->sync->unthinned_bytes += item->entry[SIDE_LOCAL]->size + TRASH_ENTRY_BYTES;
+        }
+    }
+    pass->must_repeat |= merge_record(&pass->merge, has_bookmark);
+}
+
+static int run_steps(struct two_way_pass *pass, bool deletes) {
+    bool has_puts = false;
+    space_plan(pass);
+    merge_write_intents(&pass->merge, deletes);
+    TRY(home_save(pass->sync));
+    const uint64_t connections = shoal_connections(pass->up.target_side.shoal);
+
+    allow_other_passes(pass, true);
+    int exit_code = apply_copies(pass);
+    if (exit_code == CLI_DONE && deletes) {
+        exit_code = apply_deletions(pass);
+    }
+    const int flushed = flush_steps(pass, &has_puts);
+    allow_other_passes(pass, false);
+    space_review(pass);
+    TRY(flushed);
+
+    const bool has_bookmark = has_puts && exit_code == CLI_DONE && evidence_covers_puts(pass, connections);
+    if (!has_own_base(pass)) {
+        pass->must_repeat = true;
+        return CLI_FAILED;
+    }
+    record(pass, has_bookmark);
+    TRY(home_save(pass->sync));
+    return exit_code;
+}
+
+int pass_run_batches(struct two_way_pass *pass) {
+    const bool takes_large = pass->is_large || !pass->sync->params.watches;
+    const struct batch_limits limits = {BATCH_FILES, BATCH_BYTES, takes_large ? UINT64_MAX : LARGE_SIZE};
+    for (bool has_more = true; has_more;) {
+        has_more = merge_admit(&pass->merge, limits);
+        allow_other_passes(pass, true);
+        const int exit_code = read_contents(pass);
+        allow_other_passes(pass, false);
+        TRY(exit_code);
+        if (!has_own_base(pass)) {
+            return CLI_FAILED;
+        }
+        merge_plan_files(&pass->merge);
+        merge_plan_directories(&pass->merge);
+        if (!pass->sync->params.options->dry_run) {
+            TRY(run_steps(pass, false));
+        }
+    }
+    return CLI_DONE;
+}
+
+static bool has_deletions(const struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        if (item->state == ITEM_OPEN && step_deletes(item->step)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int pass_run_deletions(struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    struct key_set busy_sizes = {0};
+    if (!has_deletions(pass)) {
+        return CLI_DONE;
+    }
+    for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
+        for (size_t k = 0; sync->large[i] && k < sync->large[i]->claimed_sizes.count; k++) {
+            key_set_add(&busy_sizes, sync->large[i]->claimed_sizes.keys[k]);
+        }
+    }
+    merge_plan_directories(&pass->merge); /* The steps may have found further obstacles. */
+    merge_judge(&pass->merge, sync->memory, &busy_sizes, sys_boot_ms());
+    key_set_clear(&busy_sizes);
+    merge_plan_directories(&pass->merge);
+    if (sync->params.options->dry_run) {
+        return CLI_DONE;
+    }
+    merge_confirm_moves(&pass->merge, local_has_arrived, sync);
+    return run_steps(pass, true);
+}
+
+/* ---- the end ----------------------------------------------------------------------------------------------------- */
+
+static bool has_fitted_all(const struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        if (item->lacks_space || item->state == ITEM_NEW || item->state == ITEM_DEFERRED) {
+            return false;
+        }
+    }
+    return !pass->up.is_partial;
+}
+
+void pass_tidy(struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    if (sync->params.options->dry_run || sync->swap < 0) {
+        return;
+    }
+    if (sync->unthinned_bytes > (pass->up.is_partial ? THIN_BYTES : 0)) {
+        trash_thin(sync);
+        sync->unthinned_bytes = 0;
+    }
+    space_keep_spare(sync);
+    if (pass->merge.items && has_fitted_all(pass)) {
+        space_relax(sync);
+    }
+}

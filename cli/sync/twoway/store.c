@@ -1,0 +1,138 @@
+/* The steps that change the folder. cli/tree sends the files, on the condition that their listed versions are current.
+ */
+#include <fcntl.h>
+
+#include "cli/tree/copy/folder.h"
+#include "cli/sync/twoway/internal.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/container.h"
+#include "node/system/libc.h"
+
+/* ---- the directory as a source ----------------------------------------------------------------------------------- */
+
+static struct merge_item *item_of(const struct two_way_pass *pass, const struct tree_entry *local) {
+    size_t first = 0, end = pass->merge.count;
+    while (first < end) {
+        const size_t middle = first + (end - first) / 2;
+        if (entries_compare(item_entry(&pass->merge.items[middle]), local) < 0) {
+            first = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    while (first < pass->merge.count && pass->merge.items[first].entry[SIDE_LOCAL] != local) {
+        first++;
+    }
+    CHECK(first < pass->merge.count);
+    return &pass->merge.items[first];
+}
+
+static bool is_still_as_listed(const struct two_way_pass *pass, const struct merge_item *item, int fd) {
+    const struct tree_entry *local = item->entry[SIDE_LOCAL];
+    struct stat st;
+    if (local->is_directory) {
+        return true;
+    }
+    const int rc = fd >= 0 ? fstat(fd, &st) : fstatat(pass->sync->root, local->path, &st, AT_SYMLINK_NOFOLLOW);
+    return rc == 0 && read_is_as_listed(pass, item, &st);
+}
+
+/* Only the content that the intent names may be stored. The upload itself fails if the open file changes. */
+static int open_as_listed(struct tree_file *file) {
+    const struct two_way_pass *pass = CONTAINER(file->side->transfer, struct two_way_pass, up);
+    const struct merge_item *item = item_of(pass, file->entry);
+    file->entry->run.is_stale = !is_still_as_listed(pass, item, -1);
+    if (file->entry->run.is_stale) {
+        return CLI_FAILED;
+    }
+    TRY(tree_directory_kind.open(file));
+    file->entry->run.is_stale = !is_still_as_listed(pass, item, file->upload.fd);
+    file->upload.expects_race = true;
+    if (item->mode != MODE_UNKNOWN) {
+        file->attributes.mode = (file->attributes.mode & ~(uint32_t)ALLPERMS) | item->mode;
+    }
+    return file->entry->run.is_stale ? CLI_FAILED : CLI_DONE;
+}
+
+void store_init_source(struct two_way *sync) {
+    sync->source_kind = (struct tree_kind_ops){.open = open_as_listed, .read = tree_directory_kind.read};
+    sync->source = (struct tree){.kind = &sync->source_kind, .root = sync->params.directory->root};
+}
+
+/* ---- puts -------------------------------------------------------------------------------------------------------- */
+
+static bool is_put(struct merge_item *item, bool directories) {
+    return merge_is_due(item, false) && item->step == STEP_PUT && item_entry(item)->is_directory == directories;
+}
+
+static void take_result(struct merge_item *item, bool was_tried) {
+    const struct tree_entry *local = item->entry[SIDE_LOCAL];
+    if (local->run.is_stale || local->state == ENTRY_VANISHED) {
+        item->state = ITEM_STALE;
+    } else if (local->run.has_failed || !(local->run.is_transferred || (local->is_directory && was_tried))) {
+        item->state = ITEM_FAILED;
+        item->cause = local->run.has_failed ? "it is not stored" : NULL;
+    } else {
+        item->stamp[SIDE_STORED] = stamp_of_stored(local->run.written);
+        item->state = ITEM_APPLIED;
+    }
+}
+
+int store_put(struct two_way_pass *pass, bool directories) {
+    struct transfer *up = &pass->up;
+    plan_free_actions(&up->plan);
+    EACH_ITEM(item, pass) {
+        if (is_put(item, directories)) {
+            plan_add_action(&up->plan, directories ? ACTION_DIRECTORY : ACTION_TRANSFER, item->entry[SIDE_LOCAL]);
+        }
+    }
+    if (up->plan.count == 0) {
+        return CLI_DONE;
+    }
+    const int exit_code = folder_apply(up);
+    for (size_t i = 0; i < up->plan.count; i++) {
+        take_result(item_of(pass, up->plan.actions[i].entry), exit_code == CLI_DONE && up->gave_up == CLI_DONE);
+    }
+    return exit_code != CLI_DONE ? exit_code : up->gave_up;
+}
+
+/* ---- removals ---------------------------------------------------------------------------------------------------- */
+
+static int remove_listed_version(struct two_way_pass *pass, struct shoal *shoal, struct merge_item *item) {
+    const struct tree_entry *stored = item->entry[SIDE_STORED];
+    int rc = 0;
+    if (!stored->is_implied) {
+        rc = shoal_finish(
+            shoal_remove(shoal, stored->name, SHOAL_OPTIONS(shoal_change_options, .if_version = stored->version)));
+    }
+    if (rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
+        item->state = rc == SHOAL_ERR_PRECONDITION ? ITEM_STALE : ITEM_APPLIED;
+        return CLI_DONE;
+    }
+    item->state = ITEM_FAILED;
+    progress_clear(&pass->up.progress);
+    return cli_report_last(rc);
+}
+
+static bool removes_file(struct merge_item *item) {
+    return merge_is_due(item, true) && item->step == STEP_REMOVE && !item_entry(item)->is_directory;
+}
+
+static int remove_file(struct two_way_pass *pass, struct pool_worker *worker, struct merge_item *item) {
+    return remove_listed_version(pass, worker->shoal, item);
+}
+
+/* A directory goes after its content, and only if all of that has gone. */
+int store_remove(struct two_way_pass *pass) {
+    TRY(pass_run_workers(pass, removes_file, remove_file));
+    for (struct merge_item *item = pass->merge.items + pass->merge.count - 1; item > pass->merge.items; item--) {
+        if (item->step == STEP_REMOVE && item->state == ITEM_OPEN && item->awaits) {
+            item->step = STEP_WAIT;
+        } else if (item->step == STEP_REMOVE && item->state == ITEM_OPEN) {
+            (void)remove_listed_version(pass, pass->up.target_side.shoal, item);
+        }
+        item->parent->awaits |= item->state != ITEM_APPLIED && item->state != ITEM_DONE;
+    }
+    return CLI_DONE;
+}

@@ -1,0 +1,248 @@
+/* Collects the facts of a command's closing line. */
+#include "cli/tree/copy/receipt.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/term/bucket_keys.h"
+#include "cli/term/name_hints.h"
+#include "cli/term/shell_text.h"
+#include "cli/term/spelling.h"
+#include "cli/tree/list/remote_index.h"
+#include "cli/tree/copy/transfer.h"
+#include "crypto/check.h"
+#include "crypto/minmax.h"
+#include "node/system/system.h"
+
+#define LOOKUP_WAIT_MS 1000 /* after the change, which may need fewer arcs than a lookup */
+#define BRIEF_MS 10000      /* the five seconds of `shoal help undo`, and a margin for this machine's clock */
+#define PAGE_ENTRIES 1000
+#define PAGE_MS 2000
+#define BUCKETS_MAX 1000
+#define BUCKET_EDITS_MAX 2
+
+void receipt_init(struct receipt *r, const struct cli_args *args) {
+    const bool is_requested = cli_given(args, "verbose") && !cli_given(args, "recursive");
+    const bool is_wanted = is_requested || isatty(STDERR_FILENO) == 1;
+    *r = (struct receipt){
+        .args = args, .is_shown = is_wanted && !cli_given(args, "quiet"), .lock = PTHREAD_MUTEX_INITIALIZER};
+}
+
+/* ---- the bucket -------------------------------------------------------------------------------------------------- */
+
+void receipt_begin_bucket(struct receipt *r, struct shoal *shoal, const char *name) {
+    if (!r->is_shown || r->bucket[0] != '\0') {
+        return;
+    }
+    names_bucket(name, r->bucket);
+    r->bucket_lookup = shoal_op_set_wait(shoal_bucket_list(shoal, r->bucket), LOOKUP_WAIT_MS);
+}
+
+/* The lookup may have seen some of this command's own files. */
+static bool may_be_new(const struct receipt *r, const struct shoal_bucket *bucket) {
+    const bool is_configured = bucket->record.created_ms != 0 || bucket->settings.changed_ms != 0;
+    return !is_configured && bucket->old_versions == 0 && bucket->files > 0 && bucket->bytes <= r->bytes;
+}
+
+static void compare_with_buckets(struct receipt *r, struct shoal *shoal) {
+    const struct shoal_bucket *bucket;
+    size_t fewest = MIN(strlen(r->bucket) / 3, BUCKET_EDITS_MAX) + 1;
+    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_list(shoal, NULL), LOOKUP_WAIT_MS);
+    for (size_t i = 0; i < BUCKETS_MAX && shoal_bucket_next(op, &bucket) == 0; i++) {
+        const size_t edits = spelling_distance(r->bucket, strlen(r->bucket), bucket->name, strlen(bucket->name));
+        if (edits == 0) {
+            r->is_new_bucket |= r->bytes > 0 && may_be_new(r, bucket);
+        } else if (edits < fewest) {
+            fewest = edits;
+            (void)snprintf(r->similar_bucket, sizeof(r->similar_bucket), "%s", bucket->name);
+        }
+    }
+    shoal_op_free(op);
+}
+
+void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
+    const struct shoal_bucket *bucket;
+    if (!r->bucket_lookup) {
+        return;
+    }
+    const int rc = shoal_bucket_next(r->bucket_lookup, &bucket);
+    if (rc == 0 && bucket->record.versioning != SHOAL_VERSIONING_ENABLED) {
+        r->keeps_no_versions = bucket->settings.changed_ms != 0 && bucket->settings.versions == 0;
+    }
+    const bool is_default = strcmp(r->bucket, "default") == 0;
+    const bool only_adds = r->files > 0 && r->replaced == 0 && !is_default;
+    r->is_missing_bucket = rc == SHOAL_ERR_NOT_FOUND && !is_default;
+    r->is_new_bucket = only_adds && rc == SHOAL_ERR_NOT_FOUND;
+    const bool is_unclear = only_adds && rc == 0 && may_be_new(r, bucket) && bucket->files <= r->files;
+    if (r->is_new_bucket || is_unclear) {
+        compare_with_buckets(r, shoal);
+    }
+    shoal_op_free(r->bucket_lookup);
+    r->bucket_lookup = NULL;
+}
+
+/* ---- files ------------------------------------------------------------------------------------------------------- */
+
+void receipt_add_removed(struct receipt *r, const char *name) {
+    if (r->replaced < RECEIPT_NAMES_MAX) {
+        (void)snprintf(r->replaced_names[r->replaced], NAMES_TEXT_SIZE, "%s", name);
+    }
+    r->replaced++;
+}
+
+static void add_replaced(struct receipt *r, const char *name, const struct shoal_version *version, uint64_t stored_ms) {
+    receipt_add_removed(r, name);
+    if (stored_ms + BRIEF_MS > sys_wall_ms()) {
+        r->has_brief_version = true;
+        r->brief_version = *version;
+    }
+}
+
+static const char *folder_of(const char *name, char out[2 * NAMES_TEXT_SIZE]) {
+    (void)snprintf(out, (size_t)2 * NAMES_TEXT_SIZE, "%s%s/", strchr(name, '/') ? "" : "default/", name);
+    return out;
+}
+
+void receipt_begin_file(const struct receipt *r, struct shoal *shoal, struct receipt_file *file) {
+    char folder[2 * NAMES_TEXT_SIZE];
+    if (r->is_shown) {
+        file->previous = shoal_op_set_wait(shoal_stat(shoal, file->name, NULL), LOOKUP_WAIT_MS);
+    }
+    if (file->source && (r->is_shown || hint_resembles_folder(file->source, file->name))) {
+        file->folder =
+            shoal_list(shoal, folder_of(file->name, folder), SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
+        shoal_op_set_wait(file->folder, LOOKUP_WAIT_MS);
+    }
+}
+
+static void add_file(struct receipt *r, const struct receipt_file *file, const struct shoal_file *stored) {
+    const struct shoal_file *previous;
+    const int rc = shoal_file_info(file->previous, &previous);
+    pthread_mutex_lock(&r->lock);
+    r->files++;
+    r->bytes += stored->size;
+    if (rc == 0 && memcmp(&previous->version, &stored->version, sizeof(stored->version)) != 0) {
+        add_replaced(r, file->name, &previous->version, previous->modified_ms);
+    } else if (rc != SHOAL_ERR_NOT_FOUND) {
+        r->unknown++;
+    }
+    pthread_mutex_unlock(&r->lock);
+}
+
+static bool warn_of_folder(const struct receipt *r, const struct receipt_file *file) {
+    char folder[2 * NAMES_TEXT_SIZE], inside[3 * NAMES_TEXT_SIZE];
+    const struct shoal_file *first;
+    const char *base;
+    if (shoal_file_next(file->folder, &first) != 0 || parse_base_name(file->source, &base) != 0) {
+        return false;
+    }
+    if (strcmp(first->name, names_without_scheme(file->source)) == 0) {
+        return false; /* The user knows that folder, and it may be gone now. */
+    }
+    (void)snprintf(inside, sizeof(inside), "%s%s", folder_of(file->name, folder), base);
+    cli_warning("%s has no final slash, so it now names a file beside the folder; to move it inside: %s",
+                SHELL_WORD(file->name), SHELL_COMMAND(r->args, "mv --if-absent", file->name, inside));
+    return true;
+}
+
+bool receipt_end_file(struct receipt *r, struct receipt_file *file, const struct shoal_file *stored) {
+    bool has_warned = false;
+    if (stored && file->previous) {
+        add_file(r, file, stored);
+    }
+    if (stored && file->folder) {
+        has_warned = warn_of_folder(r, file);
+    }
+    shoal_op_free(file->previous);
+    shoal_op_free(file->folder);
+    return has_warned;
+}
+
+/* ---- trees ------------------------------------------------------------------------------------------------------- */
+
+/* Whether at least half of the entries at the top of a tree are missing in the other tree. */
+static bool is_mostly_apart(const struct tree_entries *entries, const struct tree_entries *other) {
+    size_t top = 0, apart = 0;
+    for (size_t i = 0; i < entries->count; i++) {
+        const struct tree_entry *entry = entries->all[i];
+        if (entry->parent && !entry->parent->parent) {
+            top++;
+            apart += entries_find(other, entry->path, entry->is_directory) == NULL;
+        }
+    }
+    return apart > 0 && 2 * apart >= top;
+}
+
+/* Returns 0 if the folder may have more names, SHOAL_DONE or an error. */
+static int list_earlier(struct receipt *r, const struct transfer *t, struct shoal *shoal) {
+    const struct shoal_file *file;
+    int rc = 0;
+    struct shoal_op *op = shoal_list(shoal, t->to, SHOAL_OPTIONS(shoal_list_options, .page_size = PAGE_ENTRIES));
+    shoal_op_set_timeout(op, PAGE_MS);
+    for (size_t i = 0; i < PAGE_ENTRIES && (rc = shoal_file_next(op, &file)) == 0; i++) {
+        (void)remote_index_add(&r->earlier, t->to, !plan_keeps_names(&t->options->plan), file);
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
+/* These commands do not list a target folder, except for one request that tests whether it is empty. This takes the
+ * place of that request. The workers get a connection that has worked, and report the failure of any other. */
+static void probe_target(struct receipt *r, struct transfer *t) {
+    const struct cli_connect_params quietly = {.lazy = true, .quiet = true};
+    struct shoal *shoal;
+    CHECK(!t->target_side.shoal);
+    if (cli_connect(t->target_side.tree->swarm, &quietly, t->interrupt_fd, &shoal) != CLI_DONE) {
+        return;
+    }
+    receipt_begin_bucket(r, shoal, t->to);
+    const int rc = list_earlier(r, t, shoal);
+    r->is_earlier_complete = rc == SHOAL_DONE;
+    r->had_empty_target = r->is_earlier_complete && r->earlier.count == 0;
+    t->probe = r->had_empty_target ? TARGET_EMPTY : TARGET_MAY_HAVE_NAMES;
+    if (rc < 0) {
+        r->bucket_lookup = NULL; /* It is freed with its handle. */
+        shoal_close(shoal);
+        return;
+    }
+    t->target_side.shoal = shoal;
+}
+
+void receipt_begin_tree(struct receipt *r, struct transfer *t) {
+    r->is_earlier_complete = r->had_empty_target = false;
+    if (!t->target_side.tree->swarm || t->options->dry_run) {
+        return;
+    }
+    if (r->is_shown || !bucket_keys_may_have(t->to)) { /* An encrypted bucket needs no such test. */
+        probe_target(r, t);
+    }
+}
+
+static void add_transferred(struct receipt *r, const struct transfer *t, const struct tree_entry *entry) {
+    if (!t->target_side.tree->swarm) {
+        r->replaced += entry->counterpart != NULL;
+        return;
+    }
+    const struct tree_entry *old = entries_find_key(&r->earlier, entry);
+    if (old) {
+        add_replaced(r, old->name, &old->version, old->stored_ms);
+    } else if (!r->is_earlier_complete) {
+        r->unknown++;
+    }
+}
+
+void receipt_end_tree(struct receipt *r, const struct transfer *t) {
+    r->files += t->progress.files;
+    r->bytes += t->progress.files_bytes;
+    r->kept += t->plan.kept_existing;
+    entries_finish(&r->earlier);
+    for (size_t i = 0; i < t->source.count; i++) {
+        if (t->source.all[i]->run.is_transferred) {
+            add_transferred(r, t, t->source.all[i]);
+        }
+    }
+    r->has_mixed_trees =
+        t->is_applied && is_mostly_apart(&t->source, &r->earlier) && is_mostly_apart(&r->earlier, &t->source);
+    entries_release(&r->earlier);
+    receipt_end_bucket(r, t->target_side.shoal);
+}

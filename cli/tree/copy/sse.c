@@ -1,0 +1,156 @@
+/* Compares local files with objects that have server-side encryption, by their ETags. */
+#include "cli/tree/copy/sse.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/term/bucket_keys.h"
+#include "cli/tree/disk/safe_path.h"
+#include "cli/tree/copy/worker_pool.h"
+#include "crypto/check.h"
+#include "node/base/s3_parts.h"
+#include "node/base/s3_record.h"
+#include "node/system/system.h"
+
+#define PROBE_MS 1000 /* A listing needs all arcs of the bucket, and a put only one. */
+
+struct sse_comparison {
+    int root;
+    const struct tree_entries *stored;
+};
+
+static bool add_content(int root, const struct tree_entry *entry, uint8_t block[UPLOAD_BLOCK],
+                        struct s3_etag_check *check) {
+    ssize_t size = -1;
+    if (S_ISLNK(entry->metadata.mode)) {
+        size = safe_read_link(root, entry->path, (char *)block, PATH_MAX);
+        s3_etag_check_add(check, block, size > 0 ? (size_t)size : 0);
+        return size >= 0;
+    }
+    const int fd = safe_open(root, entry->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (fd < 0) {
+        return false;
+    }
+
+    while (!check->is_broken) {
+        size = sys_read_all(fd, block, UPLOAD_BLOCK);
+        if (size <= 0) {
+            break;
+        }
+        s3_etag_check_add(check, block, (size_t)size);
+    }
+    sys_close(fd);
+    return size == 0;
+}
+
+static bool has_etag(int root, const struct tree_entry *entry, uint8_t block[UPLOAD_BLOCK],
+                     const struct shoal_system *system) {
+    struct s3_etag_check check;
+    struct sse_object object;
+    if (!sse_object_decode((struct s3_record_bytes){system->summary, system->summary_size},
+                           (struct s3_record_bytes){system->details, system->details_size}, &object)) {
+        return false;
+    }
+
+    bool matches = false;
+    if (s3_etag_check_init(&check, object.layout) != 0) {
+        goto done;
+    }
+    if (!add_content(root, entry, block, &check)) {
+        goto done;
+    }
+    matches = s3_etag_check_matches(&check, object.md5);
+
+done:
+    s3_etag_check_release(&check);
+    return matches;
+}
+
+/* Gives the local entry the stored digest if its content matches the ETag, so that the plan sees it as unchanged. This
+ * takes a stat, because the ETag depends on the sizes of the parts, which a listing lacks. */
+static int compare_entry(void *ctx, struct pool_worker *worker, void *job) {
+    const struct sse_comparison *c = ctx;
+    struct tree_entry *entry = job;
+    const struct tree_entry *other = entries_find(c->stored, entry->path, false);
+    const struct shoal_file *file;
+    struct shoal_op *op = shoal_stat(worker->shoal, other->name, &other->version);
+    const int rc = shoal_file_info(op, &file);
+
+    if (rc == 0 && !file->has_customer_key && has_etag(c->root, entry, worker->block, &file->system)) {
+        entry->has_digest = true;
+        entry->digest = other->digest;
+    }
+    int exit_code = CLI_DONE;
+    if (rc != SHOAL_ERR_NOT_FOUND) {
+        exit_code = cli_report(op, rc);
+    }
+    shoal_op_free(op);
+    return exit_code;
+}
+
+int sse_compare(struct transfer *t, int root, struct tree_entries *local, const struct tree_entries *stored) {
+    struct tree_options *options = t->options;
+    const bool stores = options->plan.direction == PLAN_STORE;
+    struct sse_comparison c = {.root = root, .stored = stored};
+    transfer_start_pool(t, compare_entry, &c);
+    for (size_t i = 0; i < stored->count; i++) {
+        const struct tree_entry *other = stored->all[i];
+        const bool is_paired = other->listed.has_sse && entries_find(stored, other->path, false) == other;
+
+        if (!is_paired) {
+            continue;
+        }
+
+        struct tree_entry *entry = entries_find(local, other->path, false);
+        if (!entry || entry->state != ENTRY_PRESENT) {
+            continue;
+        }
+        if (!plan_compares_digests(stores ? entry : other, stores ? other : entry, &options->plan)) {
+            continue;
+        }
+        if (filter_judge(&options->filter, entry_stored_path(entry), false) != FILTER_TAKEN) {
+            continue;
+        }
+        if (!pool_submit(&t->pool, entry)) {
+            break;
+        }
+    }
+
+    return pool_finish(&t->pool);
+}
+
+/* A connection that has worked stays open for the workers. They report the failure of any other. */
+static bool is_empty(struct tree_side *side, const char *folder) {
+    const struct cli_connect_params connect = {.lazy = true, .quiet = true};
+    const struct shoal_file *file;
+    struct shoal *shoal = side->shoal;
+    if (!shoal && cli_connect(side->tree->swarm, &connect, side->transfer->interrupt_fd, &shoal) != CLI_DONE) {
+        return false;
+    }
+    struct shoal_op *op = shoal_list(shoal, folder, SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
+    const int rc = shoal_file_next(shoal_op_set_timeout(op, PROBE_MS), &file);
+    shoal_op_free(op);
+    if (rc >= 0) {
+        side->shoal = shoal;
+    } else if (!side->shoal) {
+        shoal_close(shoal);
+    }
+    return rc == SHOAL_DONE;
+}
+
+bool sse_may_be_replaced(struct transfer *t) {
+    const struct cli_args *swarm = t->target_side.tree->swarm;
+    const struct tree_entries *stored = &t->destination;
+    if (!t->options->plan.skip_unchanged) {
+        return swarm && !bucket_keys_may_have(t->to) && !is_empty(&t->target_side, t->to);
+    }
+    for (size_t i = 0; i < stored->count; i++) {
+        if (stored->all[i]->listed.has_sse) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,13 @@
+/* Finds the hard links among the taken entries of a listing. Pure. */
+#ifndef SHOAL_HARD_LINKS_H
+#define SHOAL_HARD_LINKS_H
+
+#include "cli/tree/plan/entries.h"
+
+/* Local entries: records in their metadata which of them are the same file. */
+void hard_links_record(struct tree_entries *local);
+/* Stored entries: sets `link_target`. Entries are linked only if their content and all their metadata are equal, so a
+ * forged record cannot give one user access to another user's file. */
+void hard_links_resolve(struct tree_entries *stored);
+
+#endif

@@ -1,0 +1,316 @@
+/* Holds deletions back after the source has lost most of its files, or a disk (I23).
+ *
+ * A hold covers the entries that the source lacks when it begins. Each stays covered until it is in the source again,
+ * or the user has removed it from the target. The rest of the tree is mirrored as usual, and a loss of most of that
+ * rest extends the hold. */
+#include "cli/tree/plan/accident.h"
+#include "cli/tree/plan/past.h"
+#include "crypto/check.h"
+#include "crypto/minmax.h"
+
+#define MOVE_MS 60000  /* A client may move files by copying all of them first, as another mirror does. */
+#define PART_MS 60000  /* A held loss in parts has ended after a pause of this length. */
+#define SUDDEN_MS 2000 /* A loss that was found at once may be only the first part. */
+#define ARRIVALS_MAX ((size_t)1 << 23)
+
+static bool holds_everything(const struct tree_past *past) {
+    return past->holds && base_has(&past->base, BASE_HOLDS_ALL, 0);
+}
+
+bool hold_is_active(const struct tree_past *past) {
+    return holds_everything(past) || (past->holds && base_count(&past->base, BASE_HELD) > 0);
+}
+
+void hold_end(struct tree_past *past) {
+    base_sweep(&past->base, BASE_HELD);
+    base_drop(&past->base, BASE_HOLDS_ALL, 0);
+    past->recent.peak = past->recent.gradual_until_ms = 0;
+}
+
+void hold_everything(struct tree_past *past) {
+    if (past->holds) {
+        base_put(&past->base, BASE_HOLDS_ALL, 0, "", 0);
+    }
+}
+
+/* This includes a file that has moved, whose new path may be as incomplete as the rest of the source. */
+static bool is_covered(const struct tree_past *past, const struct tree_entry *entry) {
+    return hold_is_active(past) && base_has(&past->base, BASE_HELD, base_path_key(entry->path));
+}
+
+/* ---- moves that span passes ---- */
+
+void hold_expire_arrivals(struct tree_past *past, uint64_t now_ms) {
+    if (now_ms - past->recent.last_arrival_ms >= MOVE_MS ||
+        now_ms - past->recent.first_arrival_ms >= ACCIDENT_MEMORY_MS) {
+        key_set_clear(&past->recent.arrived);
+    }
+}
+
+void hold_mark_arrivals(const struct plan_input *in) {
+    struct recent_passes *recent = &in->past->recent;
+    for (size_t i = 0; !in->is_partial && recent->arrived.count > 0 && i < in->source->count; i++) {
+        struct tree_entry *entry = in->source->all[i];
+        entry->hints.is_new = key_set_has(&recent->arrived, base_path_key(entry->path)) && !is_covered(in->past, entry);
+    }
+}
+
+static bool is_first_copy(const struct plan_input *in) {
+    return !in->is_partial && in->destination->count == 1;
+}
+
+static void note_arrivals(const struct plan_input *in) {
+    struct recent_passes *recent = &in->past->recent;
+    if (!in->past->is_mirror || is_first_copy(in)) {
+        return;
+    }
+    if (recent->arrived.count == 0) {
+        recent->first_arrival_ms = in->past->now_ms;
+    }
+    for (size_t i = 0; i < in->source->count && recent->arrived.count < ARRIVALS_MAX; i++) {
+        const struct tree_entry *entry = in->source->all[i];
+        if (entry->plan.changes && !entry->counterpart && !entry->hints.is_new) {
+            recent->last_arrival_ms = in->past->now_ms;
+            key_set_add(&recent->arrived, base_path_key(entry->path));
+        }
+    }
+}
+
+/* ---- partial passes ---- */
+
+/* A partial listing shows neither the size of the tree nor the new paths of moved files. The allowance is about half
+ * of the tree, so the cost of the whole passes follows the number of deletions (I19). */
+bool hold_needs_whole(const struct plan_input *in, bool is_complete) {
+    struct tree_past *past = in->past;
+    uint64_t missing = 0;
+    bool lacks_covered = false;
+    for (size_t i = 0; i < in->destination->count; i++) {
+        const struct tree_entry *entry = in->destination->all[i];
+        if (entry->is_directory || entries_find_key(in->source, entry)) {
+            continue;
+        }
+        if (is_covered(past, entry)) {
+            lacks_covered = true;
+        } else {
+            missing++;
+        }
+    }
+    if (holds_everything(past) || (hold_is_active(past) && is_complete && !lacks_covered)) {
+        return true;
+    }
+    if (missing > in->options->max_delete || (past->holds && missing > past->recent.allowance)) {
+        return true;
+    }
+    past->recent.allowance -= MIN(past->recent.allowance, missing);
+    return false;
+}
+
+/* A path whose examination has failed need not exist. */
+static bool is_in_source(const struct tree_entry *entry) {
+    return entry->counterpart && entry->counterpart->state != ENTRY_UNREADABLE;
+}
+
+/* A file that has returned can be deleted again. In a flat folder, a file and a directory may share a key. */
+static bool uncover_returned(const struct plan_input *in) {
+    for (size_t i = 0; i < in->source->count; i++) {
+        const struct tree_entry *entry = in->source->all[i];
+        const bool is_back = entry->state != ENTRY_UNREADABLE && (entry->counterpart || !entry->is_directory);
+        if (is_back && !entries_find(in->destination, entry->path, !entry->is_directory)) {
+            base_drop(&in->past->base, BASE_HELD, base_path_key(entry->path));
+        }
+    }
+    return hold_is_active(in->past);
+}
+
+/* ---- whole passes ---- */
+
+/* A file below an unreadable directory may be missing too. */
+static bool may_be_missing(const struct tree_plan *plan, const struct tree_entry *entry) {
+    if (!entry->plan.is_protected) {
+        return !entry->moved_to;
+    }
+    return plan->failures > 0 && entry->plan.taken && !is_in_source(entry);
+}
+
+static void cover_missing(const struct plan_input *in, const struct tree_plan *plan) {
+    CHECK(!in->is_partial);
+    for (size_t i = 0; i < in->destination->count; i++) {
+        if (may_be_missing(plan, in->destination->all[i])) {
+            base_put(&in->past->base, BASE_HELD, base_path_key(in->destination->all[i]->path), "", 0);
+        }
+    }
+    in->past->recent.peak = 0;
+}
+
+/* A target that is unreadable or unmounted only seems to have lost its held files. */
+static bool may_hide_files(const struct tree_entries *target) {
+    for (size_t i = 0; i < target->count; i++) {
+        if (target->all[i]->state == ENTRY_UNREADABLE) {
+            return true;
+        }
+    }
+    return target->count == 1;
+}
+
+/* Returns whether a covered file is still missing. */
+static bool keep_only_missing(const struct plan_input *in, const struct tree_plan *plan) {
+    bool lacks_file = false;
+    for (size_t i = 0; i < in->destination->count; i++) {
+        const struct tree_entry *entry = in->destination->all[i];
+        if (!is_in_source(entry) && is_covered(in->past, entry)) {
+            base_keep(&in->past->base, BASE_HELD, base_path_key(entry->path));
+            lacks_file |= !entry->is_directory && may_be_missing(plan, entry);
+        }
+    }
+    base_sweep(&in->past->base, BASE_HELD);
+    return lacks_file;
+}
+
+static bool is_on_missing_disk(const struct tree_entry *entry) {
+    for (const struct tree_entry *above = entry->parent; above->parent; above = above->parent) {
+        const struct tree_entry *now = above->counterpart;
+        if (above->is_mount && (!now || !now->is_mount || !now->plan.has_files)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool loses_disk(const struct plan_input *in) {
+    for (size_t i = 0; in->options->direction == PLAN_STORE && i < in->destination->count; i++) {
+        if (entry_is_lost(in->destination->all[i]) && is_on_missing_disk(in->destination->all[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_mirrored(const struct tree_entry *entry) {
+    return !entry->is_directory && entry->plan.taken && (entry->counterpart || !entry->plan.is_protected);
+}
+
+uint64_t hold_count_files(const struct plan_input *in) {
+    uint64_t files = 0;
+    for (size_t i = 0; i < in->destination->count; i++) {
+        files += is_mirrored(in->destination->all[i]);
+    }
+    return files;
+}
+
+/* The numbers of the plan, and of hold_count_files, without clutter. */
+struct target_counts {
+    uint64_t files, deletions, losses;
+};
+
+static struct target_counts count_target(const struct plan_input *in) {
+    struct target_counts counts = {0};
+    for (size_t i = 0; i < in->destination->count; i++) {
+        const struct tree_entry *entry = in->destination->all[i];
+        if (is_mirrored(entry) && accident_counts(entry->path)) {
+            counts.files++;
+            counts.deletions += !entry->plan.is_protected;
+            counts.losses += entry_is_lost(entry);
+        }
+    }
+    return counts;
+}
+
+/* Updates the peak and the allowance. */
+static void measure_target(const struct plan_input *in, struct target_counts counts) {
+    struct recent_passes *recent = &in->past->recent;
+    const uint64_t staying = counts.files - counts.deletions;
+    const uint64_t unmoved = staying + counts.losses; /* The target may have a moved file twice. */
+    if (unmoved >= recent->peak || in->past->now_ms - recent->peak_ms >= ACCIDENT_MEMORY_MS) {
+        recent->peak = unmoved;
+        recent->peak_ms = in->past->now_ms;
+    }
+    recent->allowance = recent->gradual_until_ms > 0 ? 0 : staying - MIN(staying, (recent->peak + 1) / 2);
+}
+
+static bool loses_most(uint64_t peak, struct target_counts counts) {
+    const uint64_t left = counts.files - counts.losses;
+    return counts.losses > 0 && (left == 0 || accident_takes_most(MAX(peak, counts.files) - left, left));
+}
+
+static bool is_sudden_loss(const struct plan_input *in, struct target_counts counts) {
+    return loses_most(0, counts) || loses_disk(in);
+}
+
+bool hold_is_due(const struct plan_input *in, const struct tree_plan *plan) {
+    return plan->losses > 0 && is_sudden_loss(in, count_target(in));
+}
+
+/* Returns whether the losses of the plan must be held. An `rm -r` goes on after its hold has begun. It would
+ * otherwise take half of the rest, again and again. */
+static bool note_loss(const struct plan_input *in, struct target_counts counts) {
+    struct recent_passes *recent = &in->past->recent;
+    const uint64_t left = counts.files - counts.losses;
+    if (recent->gradual_until_ms > 0 && counts.losses > 0 && left + ACCIDENT_FILES_MIN <= recent->gradual_left) {
+        recent->gradual_until_ms = in->past->now_ms + PART_MS;
+        return true;
+    }
+    const bool is_sudden = is_sudden_loss(in, counts);
+    if (!is_sudden && !loses_most(recent->peak, counts)) {
+        return false;
+    }
+    recent->gradual_left = left;
+    recent->gradual_until_ms = MAX(recent->gradual_until_ms, in->past->now_ms + (is_sudden ? SUDDEN_MS : PART_MS));
+    return true;
+}
+
+/* ---- the decision ---- */
+
+static void continue_hold(const struct plan_input *in, struct tree_plan *plan) {
+    const bool shows_all = !in->is_partial && !may_hide_files(in->destination);
+    if (holds_everything(in->past)) {
+        cover_missing(in, plan);
+    }
+    if (shows_all) {
+        base_drop(&in->past->base, BASE_HOLDS_ALL, 0);
+    }
+    const bool continues = shows_all ? keep_only_missing(in, plan) : uncover_returned(in);
+    if (!continues) {
+        hold_end(in->past);
+        plan->ends_hold = true;
+    }
+    plan_hold(in, plan, is_covered);
+}
+
+static void review_whole(const struct plan_input *in, struct tree_plan *plan) {
+    const struct target_counts counts = count_target(in);
+    measure_target(in, counts);
+    const bool is_half_restored = counts.losses >= ACCIDENT_FILES_MIN && stamps_show_restore(in, plan);
+    if (is_half_restored || note_loss(in, counts)) {
+        cover_missing(in, plan);
+        plan_hold(in, plan, is_covered);
+        measure_target(in, count_target(in));
+    }
+}
+
+void hold_decide(const struct plan_input *in, struct tree_plan *plan) {
+    note_arrivals(in);
+    if (hold_is_active(in->past)) {
+        continue_hold(in, plan);
+    } else if (base_count(&in->past->base, BASE_HELD) > 0) {
+        (void)uncover_returned(in); /* for the next run with --hold */
+    }
+    if (in->past->holds && !in->is_partial) {
+        review_whole(in, plan);
+    }
+    /* This comes last, because the time that a busy mirror needs for a pass is no pause of the loss. */
+    if (in->past->now_ms >= in->past->recent.gradual_until_ms) {
+        in->past->recent.gradual_until_ms = 0;
+    }
+}
+
+/* Otherwise the first deletion after a first copy would need a whole pass, only to count the files. */
+void hold_record(const struct plan_input *in) {
+    struct recent_passes *recent = &in->past->recent;
+    if (!in->past->is_mirror || !is_first_copy(in) || recent->peak > 0) {
+        return;
+    }
+    for (size_t i = 0; i < in->source->count; i++) {
+        recent->peak += in->source->all[i]->run.is_transferred && accident_counts(in->source->all[i]->path);
+    }
+    recent->allowance = recent->peak / 2;
+}

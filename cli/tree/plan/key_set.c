@@ -1,0 +1,39 @@
+/* See key_set.h. */
+#include "cli/tree/plan/key_set.h"
+
+#include <stdlib.h>
+
+#include "crypto/check.h"
+
+#define FIRST_CAPACITY 64
+
+void key_set_add(struct key_set *set, uint64_t key) {
+    if (set->count == set->capacity) {
+        set->capacity = 2 * set->capacity + FIRST_CAPACITY;
+        set->keys = reallocarray(set->keys, set->capacity, sizeof(*set->keys));
+        CHECK(set->keys);
+    }
+    set->keys[set->count++] = key;
+    set->is_sorted = false;
+}
+
+static int compare_keys(const void *left, const void *right) {
+    const uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+    return (a > b) - (a < b);
+}
+
+bool key_set_has(struct key_set *set, uint64_t key) {
+    if (set->count == 0) {
+        return false;
+    }
+    if (!set->is_sorted) {
+        qsort(set->keys, set->count, sizeof(key), compare_keys);
+        set->is_sorted = true;
+    }
+    return bsearch(&key, set->keys, set->count, sizeof(key), compare_keys) != NULL;
+}
+
+void key_set_clear(struct key_set *set) {
+    free(set->keys);
+    *set = (struct key_set){0};
+}
