@@ -113,7 +113,7 @@ static int check_head(struct two_way *sync) {
     }
     (void)base_get(&sync->base, BASE_IDENTITY, 0, identity, sizeof(identity));
     if (!folder) {
-        home_doubt(sync, "the record of earlier runs is corrupt");
+        home_doubt(sync, "the base is corrupt");
     } else if (get_u64(identity) != sync->identity) {
         cli_warning("%s is a copy, or has been restored, so the files that it lacks are fetched, and not deleted",
                     root_of(sync));

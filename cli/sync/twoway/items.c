@@ -341,7 +341,7 @@ static bool find_needs(const struct merge *m, struct merge_item *item) {
             entry->has_digest = true;
         }
     }
-    item->must_read = is_new[SIDE_LOCAL];
+    item->must_read = item->is_rewritten = is_new[SIDE_LOCAL];
     item->must_resolve = is_new[SIDE_STORED] && may_equal_known_content(m, item, has_row ? &row : NULL);
     item->must_describe =
         stored && stored->listed.has_record && (is_new[SIDE_STORED] || merge_stored_mode(item) != row.mode);

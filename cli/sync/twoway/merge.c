@@ -218,6 +218,26 @@ static bool has_unknown_content(const struct merge_item *item) {
     return has_ended && item->must_read;
 }
 
+/* A user may have renamed a file back to a path whose row has its content, so that it seems unchanged there. If a
+ * download replaces it, the path that it has left has the last copy, and so is fetched. */
+static void keep_displaced_files(struct merge *m) {
+    struct key_set displaced = {0};
+    for (const struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        const struct tree_entry *local = item->entry[SIDE_LOCAL];
+        if (item->state == ITEM_OPEN && item->step == STEP_FETCH && item->is_rewritten && local->size > 0) {
+            key_set_add(&displaced, census_content_key(&local->digest));
+        }
+    }
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        const bool removes = item->state == ITEM_OPEN && item->step == STEP_REMOVE && !item_entry(item)->is_directory;
+        if (removes && key_set_has(&displaced, census_content_key(&item_entry(item)->digest))) {
+            rows_mark(m->base, item->key, ROW_UNSEEN);
+            item->step = STEP_FETCH;
+        }
+    }
+    key_set_clear(&displaced);
+}
+
 void merge_plan_files(struct merge *m) {
     for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
         if (item->state == ITEM_OPEN && !item_entry(item)->is_directory) {
@@ -226,6 +246,7 @@ void merge_plan_files(struct merge *m) {
             rows_mark(m->base, item->key, ROW_UNSEEN);
         }
     }
+    keep_displaced_files(m);
     for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
         const bool conflicts = item->state == ITEM_OPEN && item->step == STEP_SET_ASIDE;
         if (conflicts && find_copy(m, item, keeps_content_here)) {

@@ -57,6 +57,7 @@ struct merge_item {
     enum merge_step step;
     bool is_passive;    /* a directory that the filter takes only for its content */
     bool must_read;     /* the local file, for its digest */
+    bool is_rewritten;  /* it has another stamp than its row, whatever its content */
     bool must_resolve;  /* the stored digest, which may not be that of the content */
     bool must_describe; /* the stored mode may hide an ACL */
     bool is_obstructed; /* its step waits until a name or space is free */

@@ -222,6 +222,23 @@ static void renames_cross(void) {
     world_settle();
 }
 
+static void download_meets_a_rename(bool is_renamed) {
+    begin("a file is renamed back or its copy deleted, and another takes its stored name", 1, NO_WRITER, false);
+    const uint64_t content = oracle_new_content();
+    save_as(MACHINE, "b", content, SIZE);
+    save_as(MACHINE, "c", content, SIZE);
+    share_files(MACHINE);
+    if (is_renamed) {
+        disk_side.rename("c", "b");
+    } else {
+        disk_side.remove("c");
+    }
+    save(FOLDER, "b");
+    run_later();
+    expect(has_file(FOLDER, "c") == is_renamed, "only a renamed file may return, and it must");
+    world_settle();
+}
+
 static void power_fails_after_a_killed_deletion(uint64_t seed) {
     begin("the power fails after the run that follows a killed deletion", seed, FOLDER, false);
     share_files(FOLDER);
@@ -600,6 +617,8 @@ void stories_run(void) {
     edit_follows_a_download();
     edit_follows_a_put();
     renames_cross();
+    download_meets_a_rename(true);
+    download_meets_a_rename(false);
     file_returns_to_its_deleted_path();
     move_waits_for_its_name();
     conflict_name_is_stored();

@@ -41,7 +41,7 @@ struct machine {
     bool is_running, is_dead, is_full, is_away;
     const struct model_filter *filter; /* or NULL */
     struct mirror *watcher;
-    bool is_in_pass, is_scanning, has_raced;
+    bool is_in_pass, is_looking, has_raced;
     unsigned calls_left;          /* until it is killed, unless that is 0 */
     struct model_listing seen[2]; /* by its followers: of its disk, and of the folder */
     struct model_listing former;  /* the files that its users have seen */
@@ -407,7 +407,7 @@ bool model_call(enum call_kind kind) {
         }
     } else if (event <= 4 && kind != CALL_OF_STATE) {
         model_log("a call of %zu fails", w.current);
-        if (m->is_scanning) {
+        if (m->is_looking) {
             oracle_machine_blinded(w.current);
         }
         return false;
@@ -457,11 +457,20 @@ REPLACE(bool, merge_admit, struct merge *m, struct batch_limits limits) {
     return real_merge_admit(m, limits);
 }
 
+/* A call that fails in one of these two hides a path. */
 extern __typeof__(scan_tree) real_scan_tree __asm__("__real_scan_tree");
 REPLACE(void, scan_tree, const struct scan_params *params, const struct tree_scope *scope, struct tree_entries *out) {
-    w.machines[w.current].is_scanning = params->prefix != NULL; /* and not for the trash */
+    w.machines[w.current].is_looking = params->prefix != NULL; /* and not for the trash */
     real_scan_tree(params, scope, out);
-    w.machines[w.current].is_scanning = false;
+    w.machines[w.current].is_looking = false;
+}
+
+extern __typeof__(read_contents) real_read_contents __asm__("__real_read_contents");
+REPLACE(int, read_contents, struct two_way_pass *pass) {
+    w.machines[w.current].is_looking = true;
+    const int exit_code = real_read_contents(pass);
+    w.machines[w.current].is_looking = false;
+    return exit_code;
 }
 
 /* Random events would rarely hit a file between its plan and its step. */
