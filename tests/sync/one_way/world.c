@@ -15,7 +15,7 @@
 #include "node/base/time_units.h"
 #include "tests/sync/one_way/oracle.h"
 
-#define DEFAULT_SEEDS 400
+#define DEFAULT_SEEDS 1000
 #define ROUNDS 10
 #define CALL_NS 2000
 #define TIME_UNIT_NS (10 * NS_PER_MS) /* Users set times that each disk can hold. */

@@ -542,6 +542,13 @@ static void renamed_file_needs_its_own_space(void) {
     expect(has_file(MACHINE, "b"), "the old path of a file keeps its new one from arriving");
 }
 
+static void small_file_meets_the_reserve(void) {
+    begin("a disk has less than its reserve, and a small file arrives", 1, FOLDER, false);
+    (void)receive_version("a", SIZE);
+    disk_restrict(LIMIT_SIZE, 2 * RESERVE_MIN);
+    (void)receive_version("b", SIZE);
+}
+
 static void small_files_fill_the_disk(void) {
     begin("small files fill the disk, and one of them is edited", 1, FOLDER, false);
     (void)receive_version("z", NOTE_SIZE);
@@ -642,5 +649,6 @@ void stories_run(void) {
         file_can_never_fit(limit);
     }
     renamed_file_needs_its_own_space();
+    small_file_meets_the_reserve();
     small_files_fill_the_disk();
 }
