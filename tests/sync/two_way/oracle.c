@@ -2,6 +2,7 @@
 #include "tests/sync/two_way/oracle.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -122,19 +123,13 @@ void oracle_file_seen(size_t machine, const char *path) {
     }
 }
 
-/* A stored file that gives way to a directory has only moved. */
-static bool is_unseen_loss(const struct model_file *old) {
-    static struct model_listing local;
-    if (world_lacks_disk() || !find_unseen(world_machine(), old->path)) {
-        return false;
-    }
-    world_list(world_machine(), &local);
-    for (const struct model_file *f = local.files; f < local.files + local.count; f++) {
-        if (f->content == old->content && strstr(f->path, ".conflict-")) {
-            return false;
-        }
-    }
-    return true;
+/* A stored file that gives way to a directory arrives under its conflict name. */
+static void note_written(const char *path) {
+    char original[MODEL_PATH_SIZE];
+    const char *tag = strstr(path, ".conflict-");
+    (void)snprintf(original, sizeof(original), "%.*s", tag ? (int)(tag - path) : 0, path);
+    oracle_file_seen(world_machine(), path);
+    oracle_file_seen(world_machine(), original);
 }
 
 void oracle_machine_blinded(size_t machine) {
@@ -153,19 +148,23 @@ static bool is_sole_writer(const struct model_side *side) {
 void oracle_bookmark_failed(void) {
 }
 
-/* After a kill, two changes of a mode may merge, so a reader may store the same content again. */
+/* After a kill, two changes of a mode may merge, so a reader may store the same content again. It is then a second
+ * writer. */
 void oracle_write(const struct model_side *side, const struct model_file *file) {
     const bool is_trashed = strstr(file->path, "/trash/") != NULL,
                is_conflict = strstr(file->path, ".conflict-") != NULL;
-    const bool is_from_reader = side == &folder_side && sole_writer != world_machine() && !keeps_content;
+    const bool is_from_reader = side == &folder_side && sole_writer != world_machine();
+    if (is_from_reader && keeps_content) {
+        sole_writer = NO_WRITER;
+    }
     keeps_content = false;
     if (!is_of_user(file) && !is_trashed) {
         return;
     }
-    model_log("%zu writes %s as %" PRIu64 " in the %s", world_machine(), file->path, file->content,
-              side == &disk_side ? "disk" : "folder");
+    model_log("%zu writes %s as %" PRIu64 " in the %s, mode %o", world_machine(), file->path, file->content,
+              side == &disk_side ? "disk" : "folder", file->mode);
     if (!world_lacks_disk()) {
-        oracle_file_seen(world_machine(), file->path);
+        note_written(file->path);
     }
     oracle_counts.writes++;
     oracle_counts.conflicts += side == &folder_side && is_conflict;
@@ -193,7 +192,7 @@ void oracle_destroy(const struct model_side *side, const struct model_file *old,
         model_log("%zu removes %s", world_machine(), old->path);
         oracle_counts.writes++;
     }
-    if (!replacement && is_unseen_loss(old)) {
+    if (!replacement && !world_lacks_disk() && find_unseen(world_machine(), old->path)) {
         model_fail("%s is removed, although the sync did not see its deletion", old->path);
     }
     if (side == &disk_side || (is_sole_writer(side) && !keeps_content)) {

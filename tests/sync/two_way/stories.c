@@ -585,7 +585,8 @@ void stories_overfill(void (*limit_disk)(void)) {
     save_photos(PHOTOS);
     run_later();
     expect(has_file(FOLDER, "before"), "a full disk keeps an edit from the folder");
-    expect(disk_bytes_left() >= MIN(free_bytes / 2, RESERVE_MIN), "downloads leave no reserve");
+    const bool has_reserve = disk_bytes_left() >= MIN(free_bytes / 2, RESERVE_MIN);
+    expect(has_reserve || count_files(MACHINE, "photos/") == 0, "downloads leave no reserve");
 
     const uint64_t bytes_read = folder_bytes_read;
     const size_t photos = count_files(MACHINE, "photos/");

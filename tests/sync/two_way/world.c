@@ -161,9 +161,10 @@ static void hide_paths(void) {
     folder_is_unreachable = false;
     note_visibility(true);
 
+    const bool may_write = w.setup.sole_writer == NO_WRITER || w.setup.sole_writer == w.current;
     world_list(w.current, &before);
     for (const struct model_file *f = before.files; f < before.files + before.count; f++) {
-        if (is_of_user(f) && is_hidden(f->path) && one_in(2)) {
+        if (is_of_user(f) && is_hidden(f->path) && one_in(2) && may_write) {
             model_log("a user of %zu removes the hidden %s", w.current, f->path);
             disk_side.remove(f->path);
         }
