@@ -192,14 +192,14 @@ shoal_library(shoal_node node/runtime shoal_service)
 shoal_library(shoal_recovery node/recovery shoal_node)
 shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node shoal_system PkgConfig::UV
               Threads::Threads)
-shoal_library(shoal_daemon node/daemon shoal_node shoal_text)
+shoal_library(shoal_datadir node/datadir shoal_node shoal_text)
 if(CARES_FOUND)
   target_link_libraries(shoal_uv PUBLIC PkgConfig::CARES)
   set_property(SOURCE node/uv/net_srv_absent.c PROPERTY HEADER_FILE_ONLY ON)
 else()
   set_property(SOURCE node/uv/net_srv.c PROPERTY HEADER_FILE_ONLY ON)
 endif()
-shoal_library(shoal_import node/daemon/import shoal_store shoal_dht shoal_system)
+shoal_library(shoal_import node/datadir/import shoal_store shoal_dht shoal_system)
 # The pure decisions of sync and backup. The simulator links them without the program around them.
 file(GLOB decision_sources CONFIGURE_DEPENDS cli/tree/plan/*.c cli/backup/retention.c)
 list(REMOVE_ITEM cli_sources ${decision_sources})
@@ -222,7 +222,7 @@ endforeach()
 
 # The program. Everything except main.c is also a library, so that tests can link it.
 add_library(shoal_cli STATIC ${cli_sources})
-target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_recovery shoal_uv shoal_import shoal_decisions
+target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_datadir shoal_recovery shoal_uv shoal_import shoal_decisions
                       PRIVATE shoal_options PkgConfig::JANSSON PkgConfig::UTF8PROC)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS}
                            ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS} ${NGHTTP2_INCLUDE_DIRS} ${LDNS_INCLUDE_DIRS}

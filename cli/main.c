@@ -8,7 +8,7 @@
 #include "cli/term/habits.h"
 #include "cli/term/run.h"
 #include "crypto/count_of.h"
-#include "node/daemon/descriptors.h"
+#include "node/datadir/descriptors.h"
 #include "crypto/identity.h"
 #include "node/system/process.h"
 

@@ -14,7 +14,7 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 
 #define S3_ADDRESS "127.0.0.1:3900"
 #define WEB_ADDRESS "127.0.0.1:3901"

@@ -6,9 +6,9 @@
 
 #include "cli/local/datadir_advice.h"
 #include "cli/term/options.h"
-#include "node/daemon/format_check.h"
+#include "node/datadir/format_check.h"
 #include "cli/tree/copy/worker_pool.h"
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 #include "cli/daemon/import_report.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

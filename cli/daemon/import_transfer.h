@@ -2,7 +2,7 @@
 #ifndef SHOAL_IMPORT_TRANSFER_H
 #define SHOAL_IMPORT_TRANSFER_H
 
-#include "node/daemon/import/old_swarm.h"
+#include "node/datadir/import/old_swarm.h"
 #include "cli/term/progress.h"
 #include "cli/lib/shoal.h"
 

@@ -7,7 +7,7 @@
 #ifndef SHOAL_SETTINGS_H
 #define SHOAL_SETTINGS_H
 
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 #include "cli/daemon/node_options.h"
 
 #define SETTINGS_TEXT_MAX 512

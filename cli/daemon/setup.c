@@ -10,11 +10,11 @@
 #include <unistd.h>
 
 #include "cli/term/options.h"
-#include "node/daemon/datadir.h"
-#include "node/daemon/disk_needs.h"
+#include "node/datadir/datadir.h"
+#include "node/datadir/disk_needs.h"
 #include "cli/term/format.h"
 #include "cli/term/member_args.h"
-#include "node/daemon/machine_id.h"
+#include "node/datadir/machine_id.h"
 #include "node/system/power.h"
 #include "cli/daemon/node_options.h"
 #include "cli/daemon/setup_disk.h"

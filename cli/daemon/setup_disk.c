@@ -16,7 +16,7 @@
 #include "cli/term/parse.h"
 #include "dht/ring.h"
 #include "node/base/clutter.h"
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 #include "node/system/system.h"
 
 #define PATH_AND_NAME (PATH_MAX + SETUP_NAME_SIZE)

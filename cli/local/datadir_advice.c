@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/daemon/dir_lock.h"
-#include "node/daemon/format_check.h"
-#include "node/daemon/datadir.h"
-#include "node/daemon/held_socket.h"
+#include "node/datadir/dir_lock.h"
+#include "node/datadir/format_check.h"
+#include "node/datadir/datadir.h"
+#include "node/datadir/held_socket.h"
 #include "cli/local/running_nodes.h"
 #include "cli/local/system_node.h"
 #include "crypto/check.h"

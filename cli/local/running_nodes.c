@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "crypto/check.h"
-#include "node/daemon/dir_lock.h"
+#include "node/datadir/dir_lock.h"
 #include "node/system/local_socket.h"
 #include "node/system/system.h"
 

@@ -12,7 +12,7 @@
 
 #include "cli/lib/node_config.h"
 #include "cli/local/running_nodes.h"
-#include "node/daemon/held_socket.h"
+#include "node/datadir/held_socket.h"
 #include "node/runtime/parts.h"
 #include "node/system/system.h"
 

@@ -18,7 +18,7 @@
 #include "cli/proc/notify.h"
 #include "cli/term/command.h"
 #include "node/base/time_units.h"
-#include "node/daemon/held_socket.h"
+#include "node/datadir/held_socket.h"
 #include "node/runtime/parts.h"
 #include "node/system/system.h"
 #include "node/text/path_word.h"

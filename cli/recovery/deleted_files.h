@@ -3,7 +3,7 @@
 #define SHOAL_CLI_DELETED_FILES_H
 
 #include "node/base/log.h"
-#include "node/daemon/held_files.h"
+#include "node/datadir/held_files.h"
 
 struct deleted_files {
     struct held_files held; /* the caller adds the files, and releases them */

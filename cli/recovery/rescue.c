@@ -7,7 +7,7 @@
 
 #include "cli/local/datadir_advice.h"
 #include "cli/term/options.h"
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 #include "cli/recovery/deleted_files.h"
 #include "cli/recovery/rescue_internal.h"
 #include "cli/term/format.h"

@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/daemon/disk_needs.h"
-#include "node/daemon/datadir.h"
+#include "node/datadir/disk_needs.h"
+#include "node/datadir/datadir.h"
 #include "cli/recovery/rescue_internal.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"

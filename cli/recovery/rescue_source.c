@@ -17,9 +17,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "node/daemon/datadir.h"
-#include "node/daemon/dir_lock.h"
-#include "node/daemon/format_check.h"
+#include "node/datadir/datadir.h"
+#include "node/datadir/dir_lock.h"
+#include "node/datadir/format_check.h"
 #include "cli/recovery/rescue_internal.h"
 #include "cli/term/command.h"
 #include "crypto/errors.h"

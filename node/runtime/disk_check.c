@@ -102,7 +102,7 @@ static void note_hung(struct node *n, enum disk_env env) {
     }
 }
 
-/* The process that runs the node saves its deleted files when it stops (node/daemon/held_files.h). */
+/* The process that runs the node saves its deleted files when it stops (node/datadir/held_files.h). */
 static void note_lost(struct node *n, enum disk_env env) {
     if (!disk_lost(n->params.disk, env) || n->disks.lost[env]) {
         return;

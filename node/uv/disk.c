@@ -26,7 +26,7 @@
 #define DRAINED_FILE_SHARE 256 /* of the capacity, for one chunk file without holes */
 #define DRAINED_FILE_LEAST (32u << 20)
 #define IDLE_FILES_MAX 128           /* chunk files that stay open */
-#define IDLE_FILES_SHARE 64          /* of the descriptors; node/daemon/descriptors.c reserves them */
+#define IDLE_FILES_SHARE 64          /* of the descriptors; node/datadir/descriptors.c reserves them */
 #define GROWTH_MAX 16                /* the factor by which a file system can grow while its stores are open */
 #define FILE_LIMIT_LEAST (16u << 20) /* two files of the journal, or four transactions of chunks */
 

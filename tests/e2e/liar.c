@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "crypto/count_of.h"
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "dht/members.h"

@@ -56,9 +56,9 @@ BEGIN {
     allow("node/runtime", "node/service")
     allow("node/recovery", "node/runtime")
     allow("node/uv", "node/runtime node/store node/port node/system")
-    allow("node/daemon/import", "node/store node/system dht")
+    allow("node/datadir/import", "node/store node/system dht")
     allow("node/text", "node/system")
-    allow("node/daemon", "node/runtime node/text")
+    allow("node/datadir", "node/runtime node/text")
     allow("cli/lib/core", "node/verdict")
     allow("cli/jobs/scheduler", "cli/lib/core")
     allow("cli/lib/mount", "cli/lib/core")
@@ -66,7 +66,7 @@ BEGIN {
     allow("cli/lib/export", "crypto")
     allow("cli/proc", "node/system")
     allow("cli/packaging/tarball", "cli/proc")
-    allow_privately("cli/local", "node/daemon cli/lib")
+    allow_privately("cli/local", "node/datadir cli/lib")
     # Of cli, only lib, local, daemon and recovery reach the node's protocols. The others use libshoal, through shoal.h alone.
     allow("cli/term", "node/base dht node/text cli/local")
     allow("cli/status", "cli/term")
@@ -92,11 +92,11 @@ BEGIN {
     allow("cli/gateways/dns", "cli/gateways/http cli/coord")
     allow("cli/serve", "cli/gateways/s3 cli/coord cli/bucket")
     allow("cli/absent", "cli/sync/watch cli/coord")
-    allow_privately("cli/recovery", "node/recovery node/uv node/daemon cli/lib cli/backup cli/status")
+    allow_privately("cli/recovery", "node/recovery node/uv node/datadir cli/lib cli/backup cli/status")
     allow("cli/cmd/files", "cli/tree/copy")
     allow("cli/cmd", "cli/recovery cli/absent cli/sync/watch cli/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/cmd/files cli/coord cli/backup")
     allow("cli", "cli/cmd")
-    allow("cli/daemon", "cli/recovery node/uv node/daemon node/daemon/import cli/lib cli/tree/copy cli/coord cli/status")
+    allow("cli/daemon", "cli/recovery node/uv node/datadir node/datadir/import cli/lib cli/tree/copy cli/coord cli/status")
     commands = "cli cli/term cli/bucket cli/tree/plan cli/tree/disk cli/tree/list cli/tree/copy cli/sync cli/sync/twoway cli/sync/watch cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/recovery cli/cmd cli/cmd/files"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
@@ -107,7 +107,7 @@ BEGIN {
     except("cli/backup/merge_buckets.c", "cli/gateways/s3/auth/policy.h")
     except("cli/backup/merge_keys.c", "cli/gateways/s3/auth/key_admin.h")
     except("cli/backup/merge_spaces.c", "cli/gateways/etcd/hidden_keys.h")
-    except("cli/cmd/serve.c", "node/daemon/datadir.h")
+    except("cli/cmd/serve.c", "node/datadir/datadir.h")
     except("cli/lib/mount/mount.h", "cli/lib/shoal_fs.h")
     except("tests/sync/folder.c", "cli/lib/shoal_gateway.h")
     except("tests/sync/one_way/world.c", "cli/sync/watch/internal.h")
@@ -115,7 +115,7 @@ BEGIN {
     except("tests/sync/two_way/world.c", "cli/sync/watch/internal.h cli/sync/twoway/internal.h")
     except("simnet/disasters/mirror.c", "cli/tree/plan/past.h")
     except("simnet/disasters/copiers.c", "cli/backup/retention.h")
-    except("cli/main.c", "node/daemon/descriptors.h")
+    except("cli/main.c", "node/datadir/descriptors.h")
     allow("simnet/station", "node/peers")
     allow("simnet/world", "node/recovery cli/jobs/scheduler cli/lib/mount")
     allow("simnet/judges", "simnet/world")
@@ -154,7 +154,7 @@ BEGIN {
     foreign("^(expat\\.h$|openssl/)", "cli/gateways/s3")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = commands " node/daemon node/daemon/import cli/lib cli/local cli/proc cli/packaging/tarball node/system node/text " \
+    world = commands " node/datadir node/datadir/import cli/lib cli/local cli/proc cli/packaging/tarball node/system node/text " \
         "node/uv node/store simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/windows tests/windows/include tests/unit tests/port tests/sim tests/sync tests/sync/one_way tests/sync/two_way tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|syslog)\\.h$", world)

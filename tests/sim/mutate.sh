@@ -107,7 +107,7 @@ compile() { # NAME FILE DIRECTORY
 # A mutant is linked to what was built: of other sources it would be a chimera.
 up_to_date() {
     newer=$(find "$root/crypto" "$root/dht" "$root/node" "$root/simnet" "$root/cli/lib/core" \
-        "$root/cli/lib/mount" "$root/cli/jobs/scheduler" \( -name uv -o -name daemon -o -name text \) -prune -o -name '*.[ch]' \
+        "$root/cli/lib/mount" "$root/cli/jobs/scheduler" \( -name uv -o -name datadir -o -name text \) -prune -o -name '*.[ch]' \
         -newer "$build/shoal-simnet" -print | head -n 1)
     [ -z "$newer" ] || trouble "$newer is newer than shoal-simnet: build it first"
 }

@@ -26,7 +26,7 @@
 #define ZEROED_STEP ((size_t)32 * WAL_BLOCK)
 #define SMALL_WRITE_MAX ((size_t)4 * WAL_BLOCK)
 #define KEPT_MAX 128   /* files that stay open, so that a deletion of the directory does not destroy them */
-#define KEPT_SHARE 128 /* of the descriptors; node/daemon/descriptors.c reserves them */
+#define KEPT_SHARE 128 /* of the descriptors; node/datadir/descriptors.c reserves them */
 
 struct wal_directory {
     struct wal_files base;

@@ -11,7 +11,7 @@ const char *sys_preview_name(void) {
     return NULL;
 }
 
-/* The trials of node/daemon/disk_needs.c decide. */
+/* The trials of node/datadir/disk_needs.c decide. */
 const char *sys_disk_refusal(const char *dir) {
     (void)dir;
     return NULL;

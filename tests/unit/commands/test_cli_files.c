@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "crypto/count_of.h"
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 #include "cli/proc/notify.h"
 #include "cli/tree/copy/output.h"
 #include "cli/local/running_nodes.h"

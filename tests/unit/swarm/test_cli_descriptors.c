@@ -1,4 +1,4 @@
-#include "node/daemon/descriptors.h"
+#include "node/datadir/descriptors.h"
 
 #include <string.h>
 

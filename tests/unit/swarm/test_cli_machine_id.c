@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "crypto/count_of.h"
-#include "node/daemon/machine_id.h"
+#include "node/datadir/machine_id.h"
 #include "crypto/errors.h"
 #include "tests/unit/test.h"
 

@@ -1,5 +1,5 @@
 /* A node's data directory: opens, protects and locks it, and manages its key file. */
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,10 +13,10 @@
 
 #include "node/base/clutter.h"
 #include "node/base/remedy.h"
-#include "node/daemon/dir_lock.h"
-#include "node/daemon/foreign_holds_internal.h"
-#include "node/daemon/format_check.h"
-#include "node/daemon/held_socket.h"
+#include "node/datadir/dir_lock.h"
+#include "node/datadir/foreign_holds_internal.h"
+#include "node/datadir/format_check.h"
+#include "node/datadir/held_socket.h"
 #include "node/system/system.h"
 #include "node/text/path_word.h"
 #include "node/text/text.h"

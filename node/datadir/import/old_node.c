@@ -1,5 +1,5 @@
 /* Reads one data directory of the old format: its swarm, its members, and the state and log of each replica. */
-#include "node/daemon/import/old_node_internal.h"
+#include "node/datadir/import/old_node_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

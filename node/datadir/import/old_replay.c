@@ -1,6 +1,6 @@
 /* The part of 8c580d7's state machine that decides which content a name has. A logged command may have been refused
  * when it was applied, so the conditions, the aborted versions and the exactly-once records are all replayed. */
-#include "node/daemon/import/old_replay_internal.h"
+#include "node/datadir/import/old_replay_internal.h"
 
 #include <stdlib.h>
 #include <string.h>

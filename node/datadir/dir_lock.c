@@ -1,5 +1,5 @@
 /* Takes and tests the lock of a data directory. */
-#include "node/daemon/dir_lock.h"
+#include "node/datadir/dir_lock.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -8,7 +8,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 #include "node/runtime/node.h"
 #include "node/system/file_lock.h"
 #include "node/system/system.h"

@@ -12,7 +12,7 @@
 #include <sys/types.h>
 
 #include "crypto/identity.h"
-#include "node/daemon/datadir.h"
+#include "node/datadir/datadir.h"
 #include "node/port/disk.h"
 
 #define HELD_FILES_MAX 512

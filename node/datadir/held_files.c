@@ -1,5 +1,5 @@
 /* Keeps the files of a stopped node open, and copies those that were deleted. */
-#include "node/daemon/held_files.h"
+#include "node/datadir/held_files.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "crypto/check.h"
-#include "node/daemon/dir_lock.h"
+#include "node/datadir/dir_lock.h"
 #include "node/runtime/parts.h"
 #include "node/store/store.h"
 #include "node/system/disk.h"

@@ -1,5 +1,5 @@
 /* Divides the process's limit of open files among the node's own files and its kinds of connections. */
-#include "node/daemon/descriptors.h"
+#include "node/datadir/descriptors.h"
 
 #include <dirent.h>
 #include <errno.h>

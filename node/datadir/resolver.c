@@ -1,5 +1,5 @@
 /* Makes the C library's resolver retry sooner, unless the environment sets a timeout. */
-#include "node/daemon/resolver.h"
+#include "node/datadir/resolver.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 
 #include <limits.h>
 
-#include "node/daemon/import/old_file.h"
+#include "node/datadir/import/old_file.h"
 #include "node/base/codec.h"
 
 #define OLD_SWARM_ID_SIZE 32

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/daemon/foreign_holds_internal.h"
+#include "node/datadir/foreign_holds_internal.h"
 #include "node/runtime/parts.h"
 #include "node/system/file_lock.h"
 #include "node/system/system.h"

@@ -1,5 +1,5 @@
 /* Checks the format numbers of a data directory before anything in it is changed. */
-#include "node/daemon/format_check.h"
+#include "node/datadir/format_check.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <sys/socket.h>
 
-#include "node/daemon/held_files.h"
+#include "node/datadir/held_files.h"
 #include "node/system/local_socket.h"
 
 int held_socket_listen(const char *dir);

@@ -1,5 +1,5 @@
 /* Derives the host id by which nodes recognize that they share a machine. */
-#include "node/daemon/machine_id.h"
+#include "node/datadir/machine_id.h"
 
 #include <stdio.h>
 #include <string.h>

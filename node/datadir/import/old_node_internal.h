@@ -5,9 +5,9 @@
 #include <limits.h>
 #include <uthash.h>
 
-#include "node/daemon/import/old_journal_internal.h"
-#include "node/daemon/import/old_rows_internal.h"
-#include "node/daemon/import/old_swarm.h"
+#include "node/datadir/import/old_journal_internal.h"
+#include "node/datadir/import/old_rows_internal.h"
+#include "node/datadir/import/old_swarm.h"
 
 struct old_log_entry {
     struct old_entry entry; /* its data is `bytes` */

@@ -1,7 +1,7 @@
 #ifndef SHOAL_OLD_SWARM_INTERNAL_H
 #define SHOAL_OLD_SWARM_INTERNAL_H
 
-#include "node/daemon/import/old_replay_internal.h"
+#include "node/datadir/import/old_replay_internal.h"
 
 struct old_arc {
     enum old_arc_state state;

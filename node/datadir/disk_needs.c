@@ -1,5 +1,5 @@
 /* The features of a file system that a node needs, each with its trial. */
-#include "node/daemon/disk_needs.h"
+#include "node/datadir/disk_needs.h"
 
 #include <errno.h>
 #include <libgen.h>

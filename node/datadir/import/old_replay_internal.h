@@ -3,7 +3,7 @@
 #ifndef SHOAL_OLD_REPLAY_INTERNAL_H
 #define SHOAL_OLD_REPLAY_INTERNAL_H
 
-#include "node/daemon/import/old_node_internal.h"
+#include "node/datadir/import/old_node_internal.h"
 
 struct old_replay {
     const struct old_replica *replica;

@@ -1,5 +1,5 @@
 /* The keys and encodings of the old format's rows, and their lookup in a store file. */
-#include "node/daemon/import/old_rows_internal.h"
+#include "node/datadir/import/old_rows_internal.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* Combines the directories of an old swarm: selects the best replica of each arc, and iterates over its files. */
-#include "node/daemon/import/old_swarm_internal.h"
+#include "node/datadir/import/old_swarm_internal.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* The journal has three layers. Segment files hold checksummed records. A record holds puts and deletes of rows. The
  * rows of table "log" are the parts of batches, and a batch holds runs of Raft entries. The first pass reads the
  * records and notes where the parts are; the second pass loads one batch at a time. */
-#include "node/daemon/import/old_journal_internal.h"
+#include "node/datadir/import/old_journal_internal.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* The bytes of a file. A chunk is identified by its digest, so an intact copy from any directory will do. */
 #include <string.h>
 
-#include "node/daemon/import/old_swarm_internal.h"
+#include "node/datadir/import/old_swarm_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/repair/pages.h"

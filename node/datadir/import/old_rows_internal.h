@@ -3,7 +3,7 @@
 #ifndef SHOAL_OLD_ROWS_INTERNAL_H
 #define SHOAL_OLD_ROWS_INTERNAL_H
 
-#include "node/daemon/import/old_file.h"
+#include "node/datadir/import/old_file.h"
 #include "crypto/digest.h"
 #include "node/base/codec.h"
 

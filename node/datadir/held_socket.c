@@ -1,5 +1,5 @@
 /* The socket by which commands find a stopped node that holds deleted files. */
-#include "node/daemon/held_socket.h"
+#include "node/datadir/held_socket.h"
 
 #include <errno.h>
 #include <fcntl.h>
