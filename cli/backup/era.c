@@ -1,6 +1,6 @@
 /* A restore cannot ask the old swarm for its last era, because that swarm may be lost. A rescue begins an era a little
- * above all eras and member numbers of its swarm (node/swarm/abandon.c). So a restore leaves a gap above the highest of
- * these that it knows. No clock takes part. */
+ * above all eras and member numbers of its swarm (node/swarm/rescue/abandon.c). So a restore leaves a gap above the
+ * highest of these that it knows. No clock takes part. */
 #include "cli/backup/era.h"
 
 #include <errno.h>

@@ -17,8 +17,8 @@
  *                                                                                      reachable one is a copy
  *
  * An old copy of a sole voter writes without any peer, so its numbers can overtake the known ones. After UNPROVEN, the
- * node therefore looks up the known values in its lineage (node/swarm/lineage.c). It then either claims to follow that
- * incarnation, or has lost writes.
+ * node therefore looks up the known values in its lineage (node/swarm/rescue/lineage.c). It then either claims to
+ * follow that incarnation, or has lost writes.
  *
  * If an original and a copy run at once, each peer accepts the one that it confirmed first. The copy needs so many
  * confirmations that the remaining peers cannot form a quorum with the original. While the original runs, the copy

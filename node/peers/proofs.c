@@ -1,5 +1,5 @@
 /* Carries a proof of the member table between two nodes of which only one knows the other's key. A member that was
- * away while the others were replaced needs it; node/swarm/rejoin.c verifies it. There are two ways to meet:
+ * away while the others were replaced needs it; node/swarm/join/rejoin.c verifies it. There are two ways to meet:
  *
  *   an unknown node keeps dialling as a member   the request goes back on that connection
  *   no majority is reachable                     this node dials its addresses as a joiner, and accepts any key

@@ -22,7 +22,7 @@
 #include "node/recovery/combine_rivals_internal.h"
 #include "node/recovery/repair_passes_internal.h"
 #include "node/store/repair/store_report.h"
-#include "node/swarm/stored.h"
+#include "node/swarm/table/stored.h"
 
 #define NO_SOURCE UINT32_MAX
 

@@ -22,7 +22,7 @@
 #include "node/machine/salvage.h"
 #include "node/recovery/loss_notes_internal.h"
 #include "node/store/chunk_files/compress.h"
-#include "node/swarm/unreadable.h"
+#include "node/swarm/status/unreadable.h"
 
 #define BATCH_CHANGES 256
 #define BATCH_BYTES (16u << 20)

@@ -14,7 +14,7 @@
 #include "node/recovery/rescue_internal.h"
 #include "node/runtime/local_rows.h"
 #include "node/store/repair/store_report.h"
-#include "node/swarm/stored.h"
+#include "node/swarm/table/stored.h"
 
 struct rescue {
     struct disk_op op;

@@ -351,7 +351,7 @@ static void boot_member(struct node *n, const struct boot_load *load, const stru
 
 /*
  * If corruption has destroyed an environment's part row, take it from `reference` instead of treating the environment
- * as foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/incarnations.c).
+ * as foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/rescue/incarnations.c).
  */
 static void vouch_for_corrupt(struct boot_load *load, enum disk_env env, enum disk_env reference) {
     const struct store_report *report = disk_report(load->node->params.disk, env);

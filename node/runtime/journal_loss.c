@@ -5,7 +5,7 @@
 #include "node/base/remedy.h"
 #include "node/runtime/internal.h"
 #include "node/store/repair/store_report.h"
-#include "node/swarm/stored.h"
+#include "node/swarm/table/stored.h"
 
 static const struct slice LOSS_KEY = {.bytes = (const uint8_t *)"journal loss", .size = 12};
 

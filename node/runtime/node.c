@@ -11,8 +11,8 @@
 #include "node/groups/storage/full_stores.h"
 #include "node/runtime/enrol_internal.h"
 #include "node/store/disk_budget.h"
-#include "node/swarm/loss_watch.h"
-#include "node/swarm/rivals.h"
+#include "node/swarm/rescue/loss_watch.h"
+#include "node/swarm/rescue/rivals.h"
 
 void node_tuning_default(struct node_tuning *out) {
     *out = (struct node_tuning){

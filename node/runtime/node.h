@@ -4,7 +4,7 @@
 
 #include "crypto/ticket.h"
 #include "node/service/service.h"
-#include "node/swarm/health.h"
+#include "node/swarm/status/health.h"
 
 struct node;
 

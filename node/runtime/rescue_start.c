@@ -8,7 +8,7 @@
 #include "crypto/check.h"
 #include "node/groups/storage/stopped.h"
 #include "node/runtime/internal.h"
-#include "node/swarm/stored.h"
+#include "node/swarm/table/stored.h"
 
 #define SWARM_SHOWN 6 /* bytes of a swarm id to show in the log */
 

@@ -5,7 +5,7 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
-#include "node/swarm/client_records.h"
+#include "node/swarm/join/client_records.h"
 
 #define INVALID_RIGHTS "invalid prefixes: each must begin a valid name, and an admin can have none"
 

@@ -12,8 +12,8 @@
 
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "node/swarm/client_records.h"
-#include "node/swarm/rivals.h"
+#include "node/swarm/join/client_records.h"
+#include "node/swarm/rescue/rivals.h"
 
 #define TICK_MS 100
 #define POLL_MS 500

@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/service/operation_internal.h"
-#include "node/swarm/client_records.h"
+#include "node/swarm/join/client_records.h"
 
 #define GROUP_TIMEOUT_MS 10000
 #define POLL_MS 500

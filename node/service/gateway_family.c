@@ -9,7 +9,7 @@
 #include "node/base/container.h"
 #include "node/service/authorizer_internal.h"
 #include "node/service/operation_internal.h"
-#include "node/swarm/client_records.h"
+#include "node/swarm/join/client_records.h"
 
 static struct attestation_context context_of(const struct service_request *r, const struct client_message *message) {
     struct attestation_context context = {.purpose = message->u.attestation.purpose};

@@ -8,7 +8,7 @@
 #include "node/groups/recovery/heir.h"
 #include "node/groups/requests/fan_out.h"
 #include "node/service/operation_internal.h"
-#include "node/swarm/client_records.h"
+#include "node/swarm/join/client_records.h"
 
 #define GROUP_TIMEOUT_MS 10000
 #define FIRST_ARC (GROUPS_ROOT + 1)

@@ -13,7 +13,7 @@
 #include "node/base/container.h"
 #include "node/service/authorizer_internal.h"
 #include "node/service/connection_internal.h"
-#include "node/swarm/client_records.h"
+#include "node/swarm/join/client_records.h"
 
 #define REMOTE_MAGIC 0x52454d4fu
 #define HANDSHAKE_MS 5000

@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
-#include "node/swarm/rivals.h"
+#include "node/swarm/rescue/rivals.h"
 
 #define REQUEST_MAGIC 0x52455155u
 #define SUSPENDED "writes are suspended, because the swarm has two histories; see 'shoal status'"

@@ -10,7 +10,7 @@
 #include "node/machine/files/chunk_list.h"
 #include "node/machine/losses.h"
 #include "node/service/operation_internal.h"
-#include "node/swarm/rivals.h"
+#include "node/swarm/rescue/rivals.h"
 
 static void abandon_decided(void *ctx, int status, const char *message) {
     if (status) {

@@ -9,7 +9,7 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
-#include "node/swarm/health.h"
+#include "node/swarm/status/health.h"
 
 #define OBSERVER_TIMEOUT_MS 2500 /* includes the time for which the observer waits for the members' facts */
 #define MEMBER_ROW_MAX 448       /* an encoded client_member: three texts, a key, sixteen numbers, and their heads */

@@ -10,8 +10,8 @@
 #include "crypto/errors.h"
 #include "node/chunks/chunks.h"
 #include "node/service/operation_internal.h"
-#include "node/swarm/client_records.h"
-#include "node/swarm/health.h"
+#include "node/swarm/join/client_records.h"
+#include "node/swarm/status/health.h"
 
 #define TELEMETRY_TIMEOUT_MS 3000
 #define UNPAGED_OPERATIONS CLIENT_YIELD /* Those of release 0.6.0 fill one response. */

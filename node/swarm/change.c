@@ -17,8 +17,8 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/base/remedy.h"
-#include "node/swarm/nat_internal.h"
-#include "node/swarm/rivals_internal.h"
+#include "node/swarm/join/nat_internal.h"
+#include "node/swarm/rescue/rivals_internal.h"
 
 #define CHANGE_ATTEMPTS_MAX 4
 #define CHANGE_CENSUSES_MAX 10 /* a group in the middle of an election will soon have a leader */

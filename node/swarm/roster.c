@@ -7,10 +7,10 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/store/repair/store_report.h"
-#include "node/swarm/health_internal.h"
-#include "node/swarm/nat_internal.h"
-#include "node/swarm/rescue_internal.h"
-#include "node/swarm/rivals_internal.h"
+#include "node/swarm/status/health_internal.h"
+#include "node/swarm/join/nat_internal.h"
+#include "node/swarm/rescue/rescue_internal.h"
+#include "node/swarm/rescue/rivals_internal.h"
 
 #define ROSTER_ANNOUNCE_MS 500 /* interval between attempts to announce this node */
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/swarm/survey_internal.h"
+#include "node/swarm/space/survey_internal.h"
 
 /* A new capacity moves data, and the size of a file system in a shared pool changes all the time. */
 #define GROWTH_PARTS 32

@@ -22,9 +22,9 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/leader_task.h"
-#include "node/swarm/health_internal.h"
-#include "node/swarm/rivals_internal.h"
-#include "node/swarm/stalls_internal.h"
+#include "node/swarm/status/health_internal.h"
+#include "node/swarm/rescue/rivals_internal.h"
+#include "node/swarm/status/stalls_internal.h"
 
 #define UPKEEP_PAUSE_PARTS 4   /* two members are marked out at least a quarter of the grace period apart */
 #define UPKEEP_LATE_TICKS 5    /* ticks within which a member that is due has been marked out */

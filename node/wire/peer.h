@@ -376,7 +376,7 @@ struct census {
 struct members_request {
     uint64_t since_epoch;
 };
-/* See node/swarm/endorsements.c. */
+/* See node/swarm/table/endorsements.c. */
 struct proof_request {
     uint64_t epoch; /* of the client's table */
     uint32_t after; /* requests the endorsements of the members with higher numbers */

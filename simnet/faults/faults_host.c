@@ -446,7 +446,7 @@ static bool remembered(const struct plan_fault *f) {
 
 /*
  * Returns whether at least two other members that the copy knows are still running. With fewer, the node cannot confirm
- * the changes that it has missed, and may need an operator (node/swarm/rejoin.c).
+ * the changes that it has missed, and may need an operator (node/swarm/join/rejoin.c).
  */
 static bool known(const struct plan_fault *f) {
     const struct swarm *w = f->plan->swarm;

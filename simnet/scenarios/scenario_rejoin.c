@@ -201,7 +201,7 @@ struct forgery {
     uint32_t served;
 };
 
-/* The layout is that of struct statement in node/swarm/endorsements.c. */
+/* The layout is that of struct statement in node/swarm/table/endorsements.c. */
 static void add_signature(struct forgery *f, uint32_t subject, const uint8_t value[32], uint32_t signer,
                           const struct identity *key) {
     static const char context[] = "shoal endorsement 1";

@@ -29,8 +29,8 @@
 #include "node/store/chunk_files/chunks.h"
 #include "node/store/store.h"
 #include "node/swarm/internal.h"
-#include "node/swarm/lineage_internal.h"
-#include "node/swarm/unreadable.h"
+#include "node/swarm/rescue/lineage_internal.h"
+#include "node/swarm/status/unreadable.h"
 
 #define ARC_BITS 2 /* Every fixture has four arcs. */
 #define ARCS (1u << ARC_BITS)

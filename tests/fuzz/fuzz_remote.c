@@ -9,8 +9,8 @@
 #include "crypto/errors.h"
 #include "node/service/connection_internal.h"
 #include "node/service/remote.h"
-#include "node/swarm/client_records.h"
-#include "node/swarm/rivals.h"
+#include "node/swarm/join/client_records.h"
+#include "node/swarm/rescue/rivals.h"
 
 #define CLAIMS_KNOWN_KEY 4
 #define LOGS_IN 8

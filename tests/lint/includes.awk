@@ -2,7 +2,7 @@
 
 # The subfolders of these only group files by subject, and count as their parent.
 function folder_of(path) {
-    if (match(path, /^(node\/store|node\/system|node\/machine|node\/groups|cli\/gateways\/s3|cli\/recovery|tests\/unit)\//)) return substr(path, 1, RLENGTH - 1)
+    if (match(path, /^(node\/store|node\/system|node\/machine|node\/groups|node\/swarm|cli\/gateways\/s3|cli\/recovery|tests\/unit)\//)) return substr(path, 1, RLENGTH - 1)
     return sub(/\/[^\/]*$/, "", path) ? path : "."
 }
 

@@ -138,7 +138,8 @@ static void begin_without_state(struct load_row *row) {
  *   r, up to n      r, applied a > n,    a snapshot was installed, but the   restart the log at a
  *                   or another term      log was not yet restarted
  *   r, with gaps    r, applied a         journal records are lost            keep the valid entries after a;
- *   or unreadable                                                            r is retired (swarm/incarnations.c) */
+ *   or unreadable                                                            r is retired (swarm/rescue/incarnations.c)
+ */
 enum load_verdict load_row_resolve(struct load_row *row, bool lossy) {
     const struct applied_row *applied = &row->applied;
     bool wiped = !row->has_state || applied->index == 0;

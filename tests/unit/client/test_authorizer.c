@@ -3,8 +3,8 @@
 
 #include "crypto/errors.h"
 #include "node/service/authorizer_internal.h"
-#include "node/swarm/client_records.h"
-#include "node/swarm/rivals.h"
+#include "node/swarm/join/client_records.h"
+#include "node/swarm/rescue/rivals.h"
 #include "tests/unit/test.h"
 
 struct clock {

@@ -1,6 +1,6 @@
 /* The list of a directory's earlier incarnations: its verdicts, its bound and its stored row. */
 #include "crypto/errors.h"
-#include "node/swarm/lineage_internal.h"
+#include "node/swarm/rescue/lineage_internal.h"
 #include "tests/unit/store_use.h"
 
 #define MARK(number, nonce, record) (&(const struct incarnation_mark){{(number), (nonce)}, (record)})

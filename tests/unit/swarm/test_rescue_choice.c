@@ -1,5 +1,5 @@
 /* Which groups a roll call finds stranded, and their heirs. In these tests, a replica's id is its node's number. */
-#include "node/swarm/rescue_internal.h"
+#include "node/swarm/rescue/rescue_internal.h"
 #include "tests/unit/test.h"
 
 /* A letter for each node: voter, old voter, both, learner, or none. */

@@ -1,5 +1,5 @@
 /* The decision whether a member works, from one sample a second. */
-#include "node/swarm/stalls_internal.h"
+#include "node/swarm/status/stalls_internal.h"
 #include "tests/unit/test.h"
 
 #define ROUNDS 20

@@ -1,0 +1,160 @@
+/* Rules of the member table for nodes behind NAT; see nat_internal.h. */
+#include "node/swarm/join/nat_internal.h"
+
+#include <inttypes.h>
+
+#include "crypto/minmax.h"
+
+/* `required` is enough: a member raises it only when all members support the version, which then becomes active. */
+uint32_t nat_conflict(const struct roster *r, const uint8_t id[32]) {
+    const struct member *own = members_find_id(r->members, id);
+    if (r->upgrade.own.required >= feature_version(FEATURE_RELAYS) || (own && member_behind_nat(own))) {
+        return 0;
+    }
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (row->state != MEMBER_GONE && member_behind_nat(row)) {
+            return row->node;
+        }
+    }
+    return 0;
+}
+
+bool nat_check_own(struct roster *r) {
+    if (!member_behind_nat(&r->own)) {
+        return true;
+    }
+    uint32_t other = nat_conflict(r, r->own.id);
+    if (other != 0) {
+        report_failed(r->params.report, ERR_REFUSED,
+                      "cannot use --advertise none: node %" PRIu32 " is behind NAT already, and only one member may be "
+                      "until the swarm is upgraded to protocol version %" PRIu32 "; start this node with a reachable "
+                      "address, and finish the upgrade (see 'shoal upgrade')",
+                      other, feature_version(FEATURE_RELAYS));
+    }
+    return other == 0;
+}
+
+uint32_t nat_dependants(const struct roster *r, struct member_domain about) {
+    uint32_t behind_nat = 0;
+    bool serves = false;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (members_in_domain(r->members, about, row->node)) {
+            serves = serves || (!member_behind_nat(row) && peers_alive(r->params.peers, row->node));
+        } else if (member_behind_nat(row)) {
+            if (row->state != MEMBER_GONE) {
+                behind_nat++;
+            }
+        } else if (row->state == MEMBER_UP && peers_alive(r->params.peers, row->node)) {
+            return 0;
+        }
+    }
+    return serves && behind_nat > 1 ? behind_nat : 0;
+}
+
+/* ---- the relays that members can dial ---- */
+
+static bool has_path(const struct roster *r, uint32_t node, enum peers_path path, struct peers_connection *out) {
+    return peers_connection_to(r->params.peers, node, out) && out->open && out->heard && out->path == path;
+}
+
+static uint32_t find_used_relay(const struct roster *r) {
+    struct peers_connection connection;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        if (has_path(r, members_at(r->members, i)->node, PATH_RELAYED, &connection)) {
+            return connection.relay;
+        }
+    }
+    return 0;
+}
+
+void nat_add_facts(const struct roster *r, struct facts *out) {
+    const uint32_t used = find_used_relay(r);
+    if (used == 0) {
+        return;
+    }
+    facts_add(out, &(const struct fact){.kind = FACT_RELAY, .node = r->swarm.self, .value = used});
+
+    unsigned count = 1;
+    for (size_t i = 0; i < members_count(r->members) && count < NAT_RELAYS_MAX; i++) {
+        const struct member *row = members_at(r->members, i);
+        struct peers_connection connection;
+        if (row->node != used && !member_behind_nat(row) && has_path(r, row->node, PATH_DIRECT, &connection)) {
+            facts_add(out, &(const struct fact){.kind = FACT_RELAY, .node = r->swarm.self, .value = row->node});
+            count++;
+        }
+    }
+}
+
+static bool is_report(const struct roster *r, const struct fact *fact, struct member_domain except) {
+    return fact->kind == FACT_RELAY && fact->value <= MEMBERS_MAX && !members_in_domain(r->members, except, fact->node);
+}
+
+static uint32_t count_reports(const struct roster *r, const struct facts *facts, struct member_domain except,
+                              uint64_t relay) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        if (facts->items[i].value == relay && is_report(r, &facts->items[i], except)) {
+            count++;
+        }
+    }
+    return count;
+}
+
+/* The facts of one member are adjacent. A common relay is among those of the last one. */
+struct nat_relays nat_common_relays(const struct roster *r, const struct facts *facts, struct member_domain except) {
+    struct nat_relays relays = {0};
+    uint32_t last = 0;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        if (facts->items[i].node != last && is_report(r, &facts->items[i], except)) {
+            last = facts->items[i].node;
+            relays.dependants++;
+        }
+    }
+
+    for (uint32_t i = 0; i < facts->count && relays.count < NAT_RELAYS_MAX; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (fact->node != last || !is_report(r, fact, except)) {
+            continue;
+        }
+        if (count_reports(r, facts, except, fact->value) == relays.dependants) {
+            relays.nodes[relays.count++] = (uint32_t)fact->value;
+        }
+    }
+    return relays;
+}
+
+/* Returns whether some member outside the domain has reported only relays inside it. */
+static bool has_sole_relays(const struct roster *r, const struct facts *facts, struct member_domain about) {
+    uint32_t reporter = 0;
+    bool has_other = true;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (!is_report(r, fact, about)) {
+            continue;
+        }
+        if (fact->node != reporter) {
+            if (!has_other) {
+                return true;
+            }
+            reporter = fact->node;
+            has_other = false;
+        }
+        has_other |= !members_in_domain(r->members, about, (uint32_t)fact->value);
+    }
+    return !has_other;
+}
+
+uint32_t nat_reported_dependants(const struct roster *r, const struct facts *facts, struct member_domain about) {
+    const struct nat_relays relays = nat_common_relays(r, facts, about);
+    if (has_sole_relays(r, facts, about)) {
+        return MAX(relays.dependants, 2); /* The other end of its session may not have reported. */
+    }
+    for (unsigned i = 0; i < relays.count; i++) {
+        if (!members_in_domain(r->members, about, relays.nodes[i])) {
+            return 0;
+        }
+    }
+    return relays.count > 0 ? relays.dependants : 0;
+}
