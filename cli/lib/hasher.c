@@ -1,4 +1,4 @@
-/* The digest of a file (node/wire/file_digest.h), computed while the caller reads on. Chunks are gathered in batches
+/* The digest of a file (node/base/file_digest.h), computed while the caller reads on. Chunks are gathered in batches
  * that fill the lanes of digest_many. Each full batch gets a thread of its own: starting one takes a few percent of the
  * time that its digests take. */
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #define SHOAL_FILES_PUT_H
 
 #include "node/files/walk_internal.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 
 #define PUT_MAGIC 0x50555421u
 

@@ -8,7 +8,7 @@
 #include "node/chunks/stripes.h"
 #include "node/files/internal.h"
 #include "node/machine/files/chunk_list.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 
 /* One list of chunk references, such as that in a name's row. */
 struct sequence {

@@ -11,7 +11,7 @@
 #include "crypto/ticket.h"
 #include "dht/members.h"
 #include "node/base/buf.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 #include "node/wire/name.h"
 #include "node/wire/access.h"
 #include "node/wire/attributes.h"

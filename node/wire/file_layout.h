@@ -7,7 +7,7 @@
 #define SHOAL_FILE_LAYOUT_H
 
 #include "node/base/buf.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 
 #define FILE_LAYOUT_CHUNKS_MAX ((size_t)1 << 24) /* a reader keeps 4 bytes for each */
 

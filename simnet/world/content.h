@@ -34,7 +34,7 @@ void content_reader_add(struct content_reader *r, const uint8_t *bytes, size_t s
 uint64_t content_reader_finish(struct content_reader *r);
 /* Returns the identifier that a reader of this content will compute. */
 uint64_t content_identity(uint64_t number, uint64_t size);
-/* Computes the file's expected digest (node/wire/file_digest.h) without the node's code. */
+/* Computes the file's expected digest (node/base/file_digest.h) without the node's code. */
 void content_digest(uint64_t number, uint64_t size, struct digest *out);
 
 #endif

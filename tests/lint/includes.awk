@@ -101,7 +101,6 @@ BEGIN {
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/proc/descendants.c", "node/base/backoff.h")
-    except("cli/tree/copy/folder_delta.c", "node/wire/file_digest.h")
     except("cli/tree/disk/node_guard.h", "node/port/disk.h")
     except("cli/tree/disk/node_guard.c", "node/runtime/parts.h")
     except("cli/backup/merge_buckets.c", "cli/gateways/s3/auth/policy.h")

@@ -5,7 +5,7 @@
 #include "tests/sim/swarm_use.h"
 
 #include "crypto/identity.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 #include "node/store/chunk_files/chunks.h"
 #include "node/store/store.h"
 

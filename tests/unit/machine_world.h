@@ -8,7 +8,7 @@
 
 #include "crypto/errors.h"
 #include "dht/ring.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 #include "node/machine/machine.h"
 #include "tests/unit/test.h"
 #include "tests/unit/store_use.h"

@@ -4,7 +4,7 @@
 #define SHOAL_CLIENT_FILES_H
 
 #include "cli/lib/core/call.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 
 /* ---- one request with one response ---- */
 

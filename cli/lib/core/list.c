@@ -5,7 +5,7 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/stored_internal.h"
 #include "cli/lib/core/pager_internal.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 #include "node/wire/name.h"
 #include "crypto/minmax.h"
 

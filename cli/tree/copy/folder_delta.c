@@ -19,7 +19,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 
 #define CHUNKS_MAX ((size_t)1 << 20) /* of one file */
 

@@ -3,7 +3,7 @@
 
 #include "cli/lib/shoal.h"
 #include "node/base/buf.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 #include "tests/unit/test.h"
 
 static void assert_same_digest(uint64_t size) {

@@ -16,7 +16,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 #include "node/wire/client.h"
 #include "tests/unit/test.h"
 #include "tests/unit/commands/cli_child.h"

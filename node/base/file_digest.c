@@ -1,5 +1,5 @@
 /* The digest of a whole file: writers compute it from the chunks' digests, and readers from the content. */
-#include "node/wire/file_digest.h"
+#include "node/base/file_digest.h"
 
 #include <stdlib.h>
 
