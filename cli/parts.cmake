@@ -123,7 +123,7 @@ endif()
 
 set(http_needs MICROHTTPD GNUTLS)
 set(s3_needs ${http_needs} EXPAT CURL)
-set(s3_sources gateways/http/*.c gateways/stop/*.c gateways/s3/*.c gateways/s3/*/*.c term/libcurl.c)
+set(s3_sources gateways/http/*.c gateways/stop/*.c gateways/s3/*.c gateways/s3/*/*.c curl/libcurl.c)
 
 shoal_part(MOUNT "the mount" LINUX_ONLY COMMANDS mount NEEDS FUSE SOURCES gateways/mount/*.c)
 shoal_part(JOBS "jobs" LINUX_ONLY COMMANDS run job agent SOURCES jobs/*.c)
@@ -138,7 +138,7 @@ if("S3" IN_LIST present_parts)
   set(SHOAL_WITH_HTTP ON) # for `shoal serve check`
 endif()
 shoal_part(HTTP "HTTP checks and --metrics-listen" NEEDS ${http_needs} CURL
-           SOURCES gateways/http/*.c coord/http_check.c term/libcurl.c)
+           SOURCES gateways/http/*.c coord/http_check.c curl/libcurl.c)
 
 # Every build can merge the S3 keys of a backup.
 file(GLOB key_sources cli/gateways/s3/auth/access_key.c cli/gateways/s3/auth/key_admin.c cli/gateways/http/arena.c

@@ -16,7 +16,7 @@
 #include "cli/backup/era.h"
 #include "cli/backup/saved_bucket.h"
 #include "cli/bucket/copy.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/term/web_spaces.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

@@ -7,7 +7,7 @@
 #include "cli/backup/saved_bucket.h"
 #include "cli/bucket/copy.h"
 #include "cli/gateways/s3/auth/policy.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"

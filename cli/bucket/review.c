@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "cli/term/connect.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "crypto/errors.h"
 #include "node/base/s3_config.h"
 

@@ -17,7 +17,7 @@
 #include "cli/term/health_warning.h"
 #include "cli/term/json.h"
 #include "cli/term/local_args.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/disk/node_guard.h"

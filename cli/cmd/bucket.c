@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/bucket_keys.h"
-#include "cli/term/bucket_sse.h"
-#include "cli/term/bucket_text.h"
-#include "cli/term/bucket_warnings.h"
+#include "cli/bucket/keys.h"
+#include "cli/bucket/sse.h"
+#include "cli/bucket/text.h"
+#include "cli/bucket/warnings.h"
 #include "cli/term/format.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/json.h"

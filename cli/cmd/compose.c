@@ -1,7 +1,7 @@
 /* shoal compose: concatenates stored files. The node does this without copying data. */
 #include <stdlib.h>
 
-#include "cli/term/bucket_sse.h"
+#include "cli/bucket/sse.h"
 #include "cli/term/meta_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/coord/lock_fence.h"
-#include "cli/term/bucket_sse.h"
+#include "cli/bucket/sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/name_args.h"
 #include "cli/term/name_hints.h"

@@ -7,8 +7,8 @@
 
 #include "cli/gateways/mount/session.h"
 #include "cli/lib/shoal_gateway.h"
-#include "cli/term/bucket_sse.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/sse.h"
+#include "cli/bucket/keys.h"
 #include "cli/term/connect.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/options.h"

@@ -15,7 +15,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/local_args.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "crypto/check.h"

@@ -9,7 +9,7 @@
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/space_args.h"
-#include "cli/term/bucket_sse.h"
+#include "cli/bucket/sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"

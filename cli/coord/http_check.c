@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "cli/term/libcurl.h"
+#include "cli/curl/libcurl.h"
 
 _Static_assert(HTTP_CHECK_REASON_SIZE >= LIBCURL_REASON_SIZE, "a reason from libcurl.c must fit");
 

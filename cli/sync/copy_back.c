@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "cli/sync/base_file.h"
 #include "cli/sync/pair.h"
 

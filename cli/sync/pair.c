@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "cli/sync/base_file.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/disk/tick.h"

@@ -69,14 +69,15 @@ BEGIN {
     allow_privately("cli/local", "node/datadir cli/lib")
     # Of cli, only lib, local, daemon and recovery reach the node's protocols. The others use libshoal, through shoal.h alone.
     allow("cli/term", "node/base dht node/text cli/local")
+    allow("cli/curl", "crypto")
     allow("cli/status", "cli/term")
     allow("cli/bench", "cli/term")
     allow("cli/bucket", "cli/term")
     allow("cli/tree/plan", "cli/term")
     allow("cli/tree/disk", "cli/tree/plan cli/proc")
-    allow("cli/tree/list", "cli/tree/disk")
-    allow("cli/tree/copy", "cli/tree/list cli/bucket")
-    allow("cli/coord", "cli/term cli/proc")
+    allow("cli/tree/list", "cli/tree/disk cli/bucket")
+    allow("cli/tree/copy", "cli/tree/list")
+    allow("cli/coord", "cli/term cli/proc cli/curl")
     allow("cli/backup", "cli/tree/copy")
     allow("cli/jobs", "cli/tree/copy cli/coord")
     allow("cli/gateways/http", "node/base node/text")
@@ -84,7 +85,7 @@ BEGIN {
     allow("cli/sync/twoway", "cli/sync")
     allow("cli/sync/watch", "cli/sync/twoway cli/gateways/http")
     allow("cli/gateways/stop", "cli/term cli/proc")
-    allow("cli/gateways/s3", "cli/gateways/http cli/gateways/stop")
+    allow("cli/gateways/s3", "cli/gateways/http cli/gateways/stop cli/curl")
     allow("cli/gateways/web", "cli/gateways/s3 cli/jobs cli/status")
     allow("cli/gateways/mount", "cli/gateways/http cli/term cli/proc")
     allow("cli/gateways/grpc", "cli/gateways/http")
@@ -97,7 +98,7 @@ BEGIN {
     allow("cli/cmd", "cli/recovery cli/absent cli/sync/watch cli/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/cmd/files cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "cli/recovery node/uv node/datadir node/datadir/import cli/lib cli/tree/copy cli/coord cli/status")
-    commands = "cli cli/term cli/bucket cli/tree/plan cli/tree/disk cli/tree/list cli/tree/copy cli/sync cli/sync/twoway cli/sync/watch cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/recovery cli/cmd cli/cmd/files"
+    commands = "cli cli/curl cli/term cli/bucket cli/tree/plan cli/tree/disk cli/tree/list cli/tree/copy cli/sync cli/sync/twoway cli/sync/watch cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/recovery cli/cmd cli/cmd/files"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/proc/descendants.c", "node/base/backoff.h")

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/term/bucket_keys.h"
-#include "cli/term/bucket_sse.h"
+#include "cli/bucket/keys.h"
+#include "cli/bucket/sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/disk/digest_file.h"

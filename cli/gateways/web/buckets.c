@@ -1,6 +1,6 @@
 /* The routes of buckets and their settings. */
-#include "cli/term/bucket_text.h"
-#include "cli/term/bucket_warnings.h"
+#include "cli/bucket/text.h"
+#include "cli/bucket/warnings.h"
 #include "cli/term/fs_call.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/public_access.h"

@@ -11,7 +11,7 @@
 #include "cli/backup/selection.h"
 #include "cli/recovery/reclaim/lost_changes.h"
 #include "cli/term/format.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"

@@ -8,7 +8,7 @@
 
 #include "cli/backup/era.h"
 #include "cli/backup/load.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/sync/twoway/internal.h"
 #include "crypto/errors.h"

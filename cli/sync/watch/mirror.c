@@ -7,7 +7,7 @@
 
 #include "cli/gateways/http/metrics_server.h"
 #include "cli/sync/watch/internal.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "crypto/check.h"

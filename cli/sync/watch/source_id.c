@@ -7,7 +7,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/sync/watch/internal.h"
 #include "cli/term/connect.h"
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 

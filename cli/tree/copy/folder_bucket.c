@@ -4,7 +4,7 @@
 
 #include "cli/bucket/copy.h"
 #include "cli/bucket/review.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/term/fs_call.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/tree/copy/new_bucket.h"

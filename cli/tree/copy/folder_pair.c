@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/tree/copy/folder.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/tree/plan/file_access.h"
 #include "cli/tree/copy/directory_internal.h"
 #include "cli/tree/plan/file_time.h"

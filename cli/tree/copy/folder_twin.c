@@ -5,7 +5,7 @@
 
 #include "cli/lib/shoal_encryption.h"
 #include "cli/lib/shoal_gateway.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/tree/copy/folder.h"
 #include "crypto/errors.h"
 

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "cli/term/name_args.h"
 #include "cli/term/shell_text.h"
 #include "cli/tree/disk/digest_file.h"

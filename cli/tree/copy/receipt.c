@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/term/name_hints.h"
 #include "cli/term/shell_text.h"
 #include "cli/term/spelling.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/tree/disk/safe_path.h"
 #include "cli/tree/copy/worker_pool.h"
 #include "crypto/check.h"

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/term/bucket_sse.h"
+#include "cli/bucket/sse.h"
 #include "cli/term/format.h"
 #include "cli/term/last_error.h"
 #include "node/base/name_escape.h"

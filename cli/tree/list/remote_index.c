@@ -10,7 +10,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "node/base/name_escape.h"
 #include "node/base/s3_record.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "crypto/name_cipher.h"
 #include "crypto/sealed_file.h"
 #include "crypto/check.h"

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 #include "cli/sync/base_file.h"
 #include "cli/tree/plan/past.h"
 #include "node/system/system.h"

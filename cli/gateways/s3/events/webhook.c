@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/gateways/http/handle.h"
-#include "cli/term/libcurl.h"
+#include "cli/curl/libcurl.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/text/text.h"

@@ -1,5 +1,5 @@
 /* See losses.h. */
-#include "cli/term/losses.h"
+#include "cli/bucket/losses.h"
 
 #include <string.h>
 

@@ -1,9 +1,9 @@
 /* Warnings about settings that have no effect in a bucket of this kind. */
-#include "cli/term/bucket_warnings.h"
+#include "cli/bucket/warnings.h"
 
 #include <string.h>
 
-#include "cli/term/bucket_text.h"
+#include "cli/bucket/text.h"
 #include "crypto/errors.h"
 
 struct bucket_traits bucket_traits_of(const struct shoal_bucket *bucket, const struct shoal_bucket_options *change,

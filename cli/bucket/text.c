@@ -1,5 +1,5 @@
 /* The settings of a bucket as text: one table of how each is parsed and shown. */
-#include "cli/term/bucket_text.h"
+#include "cli/bucket/text.h"
 
 #include <inttypes.h>
 #include <string.h>

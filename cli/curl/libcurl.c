@@ -1,5 +1,5 @@
 /* Loads libcurl on first use, and sets the options that all HTTP requests share. */
-#include "cli/term/libcurl.h"
+#include "cli/curl/libcurl.h"
 
 #include <stdio.h>
 #include <stdlib.h>

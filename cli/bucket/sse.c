@@ -1,10 +1,10 @@
 /* Finds a bucket's setting for server-side encryption, and warns of plain text in a bucket that encrypts by default. */
-#include "cli/term/bucket_sse.h"
+#include "cli/bucket/sse.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
 #include "crypto/s3_master_keys.h"

@@ -1,7 +1,7 @@
 /* The swarm's record of loss, for the commands that obey it. The functions print their errors, and return an exit code.
  * A node of an earlier release has no record. `bucket` is NULL for the whole swarm. */
-#ifndef SHOAL_TERM_LOSSES_H
-#define SHOAL_TERM_LOSSES_H
+#ifndef SHOAL_CLI_BUCKET_LOSSES_H
+#define SHOAL_CLI_BUCKET_LOSSES_H
 
 #include "cli/lib/shoal.h"
 

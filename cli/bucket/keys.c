@@ -1,5 +1,5 @@
 /* The keys of client-encrypted buckets: creating such a bucket, and exporting, importing and forgetting its key. */
-#include "cli/term/bucket_keys.h"
+#include "cli/bucket/keys.h"
 
 #include <errno.h>
 #include <stdio.h>
