@@ -6,7 +6,9 @@
 
 TEST(a_write_follows_a_move_if_one_voter_leaves_and_another_is_full) {
     const struct raft_config config = {.count = 3,
-                                       .replicas = {{1, 1, RAFT_VOTER}, {2, 2, RAFT_VOTER}, {3, 3, RAFT_VOTER}}};
+                                       .replicas = {{.id = 1, .node = 1, .flags = RAFT_VOTER},
+                                                    {.id = 2, .node = 2, .flags = RAFT_VOTER},
+                                                    {.id = 3, .node = 3, .flags = RAFT_VOTER}}};
     const struct route before = {.count = 3, .nodes = {1, 2, 3}}, after = {.count = 3, .nodes = {1, 2, 4}};
     struct copies copies = {0};
     copies_plan(&copies, &before);

@@ -9,7 +9,8 @@ static struct survivor survivor_of(uint32_t node, uint64_t term, uint64_t last, 
     struct survivor s = {.node = node, .id = node, .has_state = true, .term = term, .last_term = term, .last = last};
     for (uint32_t i = 0; roles[i] != '\0'; i++) {
         if (roles[i] != '-') {
-            s.config.replicas[s.config.count++] = (struct raft_replica){i + 1, i + 1, flags[(uint8_t)roles[i]]};
+            s.config.replicas[s.config.count++] =
+                (struct raft_replica){.id = i + 1, .node = i + 1, .flags = flags[(uint8_t)roles[i]]};
         }
     }
     return s;

@@ -53,16 +53,17 @@ static inline struct raft_config sample_config(uint64_t index) {
     return (struct raft_config){.index = index,
                                 .next_id = 6,
                                 .count = 4,
-                                .replicas = {{1, 11, RAFT_VOTER | RAFT_VOTER_OLD},
-                                             {2, 12, RAFT_VOTER | RAFT_VOTER_OLD},
-                                             {4, 14, RAFT_VOTER_OLD},
-                                             {5, 15, RAFT_VOTER}}};
+                                .replicas = {{.id = 1, .node = 11, .flags = RAFT_VOTER | RAFT_VOTER_OLD},
+                                             {.id = 2, .node = 12, .flags = RAFT_VOTER | RAFT_VOTER_OLD},
+                                             {.id = 4, .node = 14, .flags = RAFT_VOTER_OLD},
+                                             {.id = 5, .node = 15, .flags = RAFT_VOTER}}};
 }
 
 static inline struct raft_config sample_config_max(uint64_t index) {
     struct raft_config c = {.index = index, .next_id = UINT64_MAX, .count = RAFT_REPLICAS_MAX};
     for (uint32_t i = 0; i < c.count; i++) {
-        c.replicas[i] = (struct raft_replica){UINT64_MAX - c.count + i, UINT32_MAX - c.count + i, RAFT_VOTER};
+        c.replicas[i] = (struct raft_replica){
+            .id = UINT64_MAX - c.count + i, .node = UINT32_MAX - c.count + i, .flags = RAFT_VOTER};
     }
     return c;
 }
