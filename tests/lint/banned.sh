@@ -8,7 +8,7 @@ cd "$1"
 
 everywhere='strcpy strcat strncpy strncat sprintf vsprintf gets strtok rand srand random srandom alloca tmpnam mktemp
     atoi atol atoll cbor_load setjmp longjmp getrandom'
-# node/uv is the real world; node/{daemon,system,text}, tests and most of cli are single-threaded programs around it.
+# node/uv is the real world; node/{datadir,system,text}, tests and most of cli are single-threaded programs around it.
 not_in_node='strerror localtime gmtime ctime asctime getenv setenv putenv readdir_r strtok_r system popen fork exit'
 # What a sans-IO core takes from its ports instead. uv, store (LMDB) and the programs are the ports.
 not_in_core='time clock clock_gettime gettimeofday nanosleep sleep usleep entropy_fill arc4random randombytes_buf
@@ -26,7 +26,7 @@ sources | xargs awk -f "$here/strip.awk" | awk -v everywhere="$everywhere" -v no
         place = $0; match(place, /^[^:]*:[0-9]*/); place = substr(place, 1, RLENGTH)
         code = substr($0, RLENGTH + 2)
         library = file ~ /^(crypto|dht|node|cli\/lib\/core|cli\/jobs\/scheduler)\// &&
-            file !~ /^node\/(daemon|system|text)\//
+            file !~ /^node\/(datadir|system|text)\//
         pure = library && file !~ /^node\/(uv|store)\//
         if (code ~ /^#[ ]*if.*[^A-Za-z_]TEST([^A-Za-z_]|$)/) print place ": production code does not know of tests"
         if (code ~ /(^|[^A-Za-z_])(_WIN(32|64)|__(APPLE|MACH|linux|unix|MINGW(32|64))__)/ && file !~ /^(node\/system|tests)\//)
