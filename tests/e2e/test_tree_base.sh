@@ -54,6 +54,15 @@ edit_unseen linked/3 'edit 3'
 SHELL=/bin/sh script -qec "'$SHOAL' sync -d 1 linked snapshots/" /dev/null </dev/null >terminal
 expect 0 "a terminal names each later edit of a linked file" [ "$(grep -c 'linked/[23] differs from its copy' terminal)" -eq 2 ]
 
+mkdir music
+for i in 1 2 3 4; do echo "song $i" >"music/$i"; done
+ln music/1 music/favorite
+must sync music music/
+edit_unseen music/1 'tags 1'
+must sync music music/
+must get music/1 fetched
+expect 0 "an edit of the only file with two names is stored" cmp music/1 fetched
+
 for i in 1 2 3 4; do echo "monday $i" | must put - "days/monday/part-$i"; done
 syncs "objects without a mode" '.fetched == 4' --back days days/
 must sync --back held days/

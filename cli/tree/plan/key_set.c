@@ -22,15 +22,31 @@ static int compare_keys(const void *left, const void *right) {
     return (a > b) - (a < b);
 }
 
+static void sort_keys(struct key_set *set) {
+    if (!set->is_sorted) {
+        qsort(set->keys, set->count, sizeof(*set->keys), compare_keys);
+        set->is_sorted = true;
+    }
+}
+
 bool key_set_has(struct key_set *set, uint64_t key) {
     if (set->count == 0) {
         return false;
     }
-    if (!set->is_sorted) {
-        qsort(set->keys, set->count, sizeof(key), compare_keys);
-        set->is_sorted = true;
-    }
+    sort_keys(set);
     return bsearch(&key, set->keys, set->count, sizeof(key), compare_keys) != NULL;
+}
+
+size_t key_set_count_distinct(struct key_set *set) {
+    if (set->count == 0) {
+        return 0;
+    }
+    sort_keys(set);
+    size_t count = 1;
+    for (size_t i = 1; i < set->count; i++) {
+        count += set->keys[i] != set->keys[i - 1];
+    }
+    return count;
 }
 
 void key_set_clear(struct key_set *set) {

@@ -14,6 +14,7 @@ struct key_set {
 
 void key_set_add(struct key_set *set, uint64_t key);
 bool key_set_has(struct key_set *set, uint64_t key);
+size_t key_set_count_distinct(struct key_set *set);
 void key_set_clear(struct key_set *set);
 
 #endif

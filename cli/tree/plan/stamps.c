@@ -6,7 +6,7 @@
 #include "cli/tree/plan/past.h"
 #include "node/base/time_units.h"
 
-#define FEW_IMAGES 3
+#define DEVICE_SHIFT 32 /* Inode numbers rarely reach these bits of a key. */
 #define SECTOR_SIZE 512
 #define IMAGE_SIZE_MIN (256 * 1024) /* VeraCrypt's smallest container is a little larger. */
 
@@ -86,49 +86,62 @@ static enum entry_history find_history(const struct plan_input *in, const struct
 
 /* ---- new links ---- */
 
-enum link_history { LINKS_UNKNOWN, LINKS_SAME, LINKS_NEW_CTIME };
+static bool find_row(const struct tree_past *past, const struct tree_entry *entry, struct stamp_pair *ret_row) {
+    if (entry->is_directory) {
+        return false;
+    }
+    return base_get(&past->base, stamps_of(past), base_path_key(entry->path), ret_row, sizeof(*ret_row));
+}
 
-static enum link_history history_of_links(const struct tree_past *past, const struct tree_entry *entry,
-                                          struct stamp_pair *ret_row) {
-    if (entry->is_directory || entry->link_count <= 1 || !entry->counterpart) {
-        return LINKS_UNKNOWN;
+static bool may_have_new_link(const struct tree_past *past, const struct tree_entry *entry, struct file_stamp stamp) {
+    if (entry->link_count <= 1 || !entry->counterpart) {
+        return false;
     }
-    if (!base_get(&past->base, stamps_of(past), base_path_key(entry->path), ret_row, sizeof(*ret_row))) {
-        return LINKS_UNKNOWN;
-    }
-    if (matches(past, ret_row->source, entry)) {
-        return LINKS_SAME;
-    }
-    return get_u64(ret_row->source.bytes) == entry->inode ? LINKS_NEW_CTIME : LINKS_UNKNOWN;
+    return get_u64(stamp.bytes) == entry->inode && !matches(past, stamp, entry);
 }
 
 static bool may_be_disk_image(const struct tree_entry *entry) {
     return entry->size >= IMAGE_SIZE_MIN && entry->size % SECTOR_SIZE == 0;
 }
 
-static bool are_most(uint64_t part, uint64_t all) {
-    return part > 1 && part > all / 2;
-}
-
-/* A snapshot with `cp -al` changes the ctime of every file, and rotation keeps the number of links. So a new ctime of
- * most linked files shows no edit. It may hide one, so disk images are still compared, unless their size is usual. */
-static void accept_new_links(const struct plan_input *in) {
-    uint64_t linked = 0, changed = 0, images = 0;
-    struct stamp_pair row;
-    for (size_t i = 0; i < in->source->count; i++) {
-        const enum link_history history = history_of_links(in->past, in->source->all[i], &row);
-        linked += history != LINKS_UNKNOWN;
-        changed += history == LINKS_NEW_CTIME;
-        images += history == LINKS_NEW_CTIME && may_be_disk_image(in->source->all[i]);
+/* A snapshot with `cp -al` changes the ctime of every file, and rotation keeps the number of links. An edit changes the
+ * ctime under all names of one file, so this counts inodes. */
+static bool shows_snapshot(const struct plan_input *in) {
+    struct key_set known = {0}, changed = {0};
+    if (in->is_partial) {
+        return false; /* The scope may consist of the edited files. */
     }
-    if (!are_most(changed, linked)) {
-        return;
-    }
-    const bool is_size_usual = images > FEW_IMAGES && are_most(images, changed);
     for (size_t i = 0; i < in->source->count; i++) {
         const struct tree_entry *entry = in->source->all[i];
-        const bool must_compare = may_be_disk_image(entry) && !is_size_usual;
-        if (!must_compare && history_of_links(in->past, entry, &row) == LINKS_NEW_CTIME) {
+        struct stamp_pair row;
+        if (!find_row(in->past, entry, &row)) {
+            continue;
+        }
+        const uint64_t key = entry->inode ^ (entry->device << DEVICE_SHIFT);
+        key_set_add(&known, key);
+        if (may_have_new_link(in->past, entry, row.source)) {
+            key_set_add(&changed, key);
+        }
+    }
+    const size_t changed_count = key_set_count_distinct(&changed);
+    const bool are_most = changed_count > 1 && changed_count > key_set_count_distinct(&known) / 2;
+    key_set_clear(&known);
+    key_set_clear(&changed);
+    return are_most;
+}
+
+/* A snapshot is no edit. It may hide one, so disk images are still compared. */
+static void accept_new_links(const struct plan_input *in) {
+    if (!shows_snapshot(in)) {
+        return;
+    }
+    for (size_t i = 0; i < in->source->count; i++) {
+        const struct tree_entry *entry = in->source->all[i];
+        struct stamp_pair row;
+        if (may_be_disk_image(entry)) {
+            continue;
+        }
+        if (find_row(in->past, entry, &row) && may_have_new_link(in->past, entry, row.source)) {
             row.source = entry_stamp(entry);
             record(in->past, base_path_key(entry->path), row);
         }

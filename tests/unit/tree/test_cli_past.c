@@ -163,32 +163,62 @@ TEST(a_source_that_is_being_restored_is_held) {
     end(&c);
 }
 
-/* Returns how many linked files with this ctime the run compares. */
-static size_t count_compared(struct sync_case *c, const char *files, uint64_t size, uint64_t ctime_ns) {
-    size_t count = 0;
+/* Each file has a character in `inodes`: a digit is its inode, and a dash stands for an inode of its own. */
+static void prepare_inodes(struct sync_case *c, const char *inodes, uint64_t size) {
+    char files[] = "abcdefgh";
+    files[strlen(inodes)] = '\0';
     prepare(c, files, files);
     for (size_t i = 1; i < c->source.count; i++) {
         c->source.all[i]->size = c->target.all[i]->size = size;
-        c->source.all[i]->inode = i;
-        c->source.all[i]->link_count = 2;
-        c->source.all[i]->ctime_ns = ctime_ns;
+        c->source.all[i]->inode = isdigit(inodes[i - 1]) ? (uint64_t)inodes[i - 1] : i;
     }
-    (void)decide(c);
-    for (size_t i = 1; i < c->source.count; i++) {
-        count += c->source.all[i]->hints.is_marked;
+}
+
+/* After a first run, the files with a digit get a link and a new ctime. Returns how many the next run compares. */
+static size_t count_compared_after_new_ctime(const char *inodes, uint64_t size, bool is_partial) {
+    struct sync_case c;
+    size_t count = 0;
+    begin(&c, PLAN_STORE, false);
+    prepare_inodes(&c, inodes, size);
+    (void)decide(&c);
+
+    prepare_inodes(&c, inodes, size);
+    c.input.is_partial = is_partial;
+    for (size_t i = 1; i < c.source.count; i++) {
+        if (isdigit(inodes[i - 1])) {
+            c.source.all[i]->link_count = 2;
+            c.source.all[i]->ctime_ns++;
+        }
     }
+    (void)decide(&c);
+    for (size_t i = 1; i < c.source.count; i++) {
+        count += c.source.all[i]->hints.is_marked;
+    }
+    end(&c);
     return count;
 }
 
-TEST(new_links_are_no_edits_even_if_all_files_have_round_sizes_but_a_few_images_are_compared) {
-    struct sync_case c;
-    begin(&c, PLAN_STORE, false);
-    (void)count_compared(&c, "abcd", 1 << 20, 1);
-    assert_int_equal(count_compared(&c, "abcd", 1 << 20, 2), 0);
-    assert_int_equal(count_compared(&c, "abc", 1 << 20, 3), 3);
-    assert_int_equal(count_compared(&c, "abc", 1000, 4), 0);
-    assert_int_equal(count_compared(&c, "a", 1000, 5), 1);
-    end(&c);
+TEST(a_new_ctime_of_most_files_is_a_snapshot_if_they_are_linked) {
+    assert_int_equal(count_compared_after_new_ctime("123", 1000, false), 0);
+    assert_int_equal(count_compared_after_new_ctime("111123-", 1000, false), 0);
+}
+
+TEST(disk_images_are_compared_after_a_snapshot_however_many_they_are) {
+    assert_int_equal(count_compared_after_new_ctime("123", 1 << 20, false), 3);
+    assert_int_equal(count_compared_after_new_ctime("12345678", 1 << 20, false), 8);
+}
+
+TEST(one_edited_file_is_no_snapshot_however_many_names_it_has) {
+    assert_int_equal(count_compared_after_new_ctime("1", 1000, false), 1);
+    assert_int_equal(count_compared_after_new_ctime("111", 1000, false), 3);
+}
+
+TEST(edits_of_all_linked_files_are_no_snapshot_among_as_many_others) {
+    assert_int_equal(count_compared_after_new_ctime("123---", 1000, false), 3);
+}
+
+TEST(a_partial_pass_shows_no_snapshot) {
+    assert_int_equal(count_compared_after_new_ctime("123", 1000, true), 3);
 }
 
 TEST(a_new_mirror_takes_no_source_for_restored) {
