@@ -11,7 +11,9 @@ fi
 
 # Without its capabilities, root is like any other user. It is a member of group 3000, but not of 4000.
 as_user() {
-    setpriv --bounding-set=-all --inh-caps=-all --groups=3000 "$SHOAL" "$@" >stdout 2>stderr || fail "$*: $(cat stderr)"
+    setpriv --bounding-set=-all --inh-caps=-all --groups=3000 "$SHOAL" "$@" >stdout 2>stderr && return
+    grep -q 'not replaced: this user cannot keep its group' stderr || fail "$*: $(cat stderr)"
+    refusals=$((refusals + 1))
 }
 
 download() { # HOW
@@ -25,11 +27,11 @@ download() { # HOW
     esac
 }
 
-# The stored file has the mode 660, and the command after EXPECTED prepares the local one.
+# The stored file has the mode 660, and the command after EXPECTED prepares the local one. A second run changes nothing.
 replaces() { # WHAT EXPECTED COMMAND...
-    local what="$1" expected="$2" how found
+    local what="$1" expected="$2" how round found
     shift 2
-    for how in get resume tree back restore two-way; do
+    for how in $commands; do
         rm -rf out
         mkdir -p out/docs
         echo 'the old text' >out/docs/f
@@ -40,13 +42,18 @@ replaces() { # WHAT EXPECTED COMMAND...
             as_user put new docs/f
         fi
         "$@"
-        download "$how"
-        found="$(cat out/docs/f) $(stat -c %g out/docs/f) $(getfacl -cnE out/docs/f | xargs)"
-        [ "$found" = "new $expected" ] || fail "$how: $what: $found"
+        for round in 1 2; do
+            refusals=0
+            download "$how"
+            found="$(cat out/docs/f) $(stat -c %g out/docs/f) $(getfacl -cnE out/docs/f | xargs)"
+            [ "$refusals" -eq 0 ] || found="refused: $found"
+            [ "$found" = "$expected" ] || fail "$how, run $round: $what: $found"
+        done
     done
     ok "$what"
 }
 
+refusals=0
 export SHOAL_DATA="$work/1"
 found 1 --arcs 4
 echo new >new
@@ -54,12 +61,25 @@ chmod 660 new
 as_user put new docs/f
 as_user backup backup
 
-replaces "a group stays" '3000 user::rw- group::rw- other::---' chgrp 3000 out/docs/f
-replaces "the rights of a foreign group go to no other" '0 user::rw- group::--- other::---' chgrp 4000 out/docs/f
-replaces "a directory adds no ACL" '0 user::rw- group::rw- other::---' setfacl -d -m u:1001:rw out/docs
-replaces "an ACL stays" '0 user::rw- user:1001:rw- group::--- mask::rw- other::---' setfacl -m u:1001:rw,g::- out/docs/f
+commands='get resume two-way'
+replaces "the rights of a foreign group go to no other" 'new 0 user::rw- group::--- other::---' chgrp 4000 out/docs/f
+as_user put new docs/f # The two-way sync has stored the narrower mode.
+commands='tree back restore'
+replaces "a tree command leaves such a file" 'refused: the old text 4000 user::rw- group::rw- other::---' chgrp 4000 out/docs/f
+
+commands='get resume tree back restore two-way'
+replaces "a group stays" 'new 3000 user::rw- group::rw- other::---' chgrp 3000 out/docs/f
+replaces "a directory adds no ACL" 'new 0 user::rw- group::rw- other::---' setfacl -d -m u:1001:rw out/docs
+replaces "an ACL stays" 'new 0 user::rw- user:1001:rw- group::--- mask::rw- other::---' setfacl -m u:1001:rw,g::- out/docs/f
 
 setfacl -m u:1002:rw new
 as_user put new docs/f
 download get
 expect 0 "a single get replaces no ACL by a stored one" sh -c 'getfacl -cn out/docs/f | grep -q 1001'
+
+echo public >public
+as_user put public docs/f
+chgrp 4000 out/docs/f
+setfacl -b out/docs/f
+download back
+expect 0 "a foreign group without rights of its own is no obstacle" cmp public out/docs/f

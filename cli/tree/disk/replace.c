@@ -59,14 +59,10 @@ static int take_owner(int fd, const struct stat *old) {
 }
 
 /* In another group, the file grants only what the old group and all others had alike. */
-static uint32_t mode_for_other_group(const struct replaced_file *old, uint32_t mode, const struct file_xattr *acl) {
+static uint32_t mode_for_other_group(uint32_t mode, const struct file_xattr *acl) {
     const uint32_t narrow = acl->size > 0 ? fs_acl_narrow(acl->value, acl->size, mode) : mode;
     const uint32_t common = narrow & narrow >> CLASS_BITS & S_IRWXO;
-    const uint32_t result = (mode & ~(uint32_t)(S_IRWXG | S_IRWXO)) | common << CLASS_BITS | common;
-    if (result != mode) {
-        cli_warning("%s: this user cannot keep its group, so it gets the mode %03o", old->path, result & ACCESSPERMS);
-    }
-    return result;
+    return (mode & ~(uint32_t)(S_IRWXG | S_IRWXO)) | common << CLASS_BITS | common;
 }
 
 /* The new file may have an ACL from its directory, which the old one lacks. Returns an errno. */
@@ -100,7 +96,7 @@ void replace_leave_acl(struct file_metadata *m) {
 }
 
 static int inherit(const struct replaced_file *old, const struct stat *st, const struct file_metadata *was, int fd,
-                   struct file_metadata *m) {
+                   bool may_narrow, struct file_metadata *m) {
     const bool keeps_mode = old->keeps_mode || m->mode == 0;
     const bool keeps_acl = keeps_mode || !metadata_knows_xattrs(m);
     int owner_error = 0;
@@ -114,11 +110,18 @@ static int inherit(const struct replaced_file *old, const struct stat *st, const
         return 0;
     }
 
-    uint32_t mode = keeps_mode ? S_IFREG | (st->st_mode & ACCESSPERMS) : m->mode;
+    const uint32_t wanted = keeps_mode ? S_IFREG | (st->st_mode & ACCESSPERMS) : m->mode;
+    uint32_t mode = wanted;
     struct file_xattr acl = acl_of(keeps_acl ? was : m);
     if (owner_error != 0) {
-        mode = mode_for_other_group(old, mode, &acl);
+        mode = mode_for_other_group(wanted, &acl);
         acl.size = 0;
+    }
+    if (mode != wanted) {
+        if (!may_narrow) {
+            return REPLACE_FOREIGN_GROUP;
+        }
+        cli_warning("%s: this user cannot keep its group, so it gets the mode %03o", old->path, mode & ACCESSPERMS);
     }
     const int error = set_acl(fd, mode, &acl);
     replace_leave_acl(m);
@@ -132,7 +135,7 @@ static int inherit(const struct replaced_file *old, const struct stat *st, const
     return fchmod(fd, mode & ACCESSPERMS) == 0 ? 0 : errno;
 }
 
-int replace_inherit(const struct replaced_file *old, int fd, struct file_metadata *m) {
+static int read_and_inherit(const struct replaced_file *old, int fd, bool may_narrow, struct file_metadata *m) {
     struct file_metadata was;
     struct stat st;
     if (fstatat(old->directory, old->name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
@@ -143,7 +146,7 @@ int replace_inherit(const struct replaced_file *old, int fd, struct file_metadat
     }
     int error = read_old(old, &was);
     if (error == 0) {
-        error = inherit(old, &st, &was, fd, m);
+        error = inherit(old, &st, &was, fd, may_narrow, m);
     }
     if (error == 0 && old->keeps_xattrs) {
         CHECK(!m->xattrs);
@@ -155,4 +158,13 @@ int replace_inherit(const struct replaced_file *old, int fd, struct file_metadat
     }
     metadata_release(&was);
     return error;
+}
+
+int replace_inherit(const struct replaced_file *old, int fd, struct file_metadata *m) {
+    return read_and_inherit(old, fd, true, m);
+}
+
+int replace_inherit_or_refuse(const struct replaced_file *old, int fd, struct file_metadata *m) {
+    const bool may_narrow = m->mode == 0; /* No later run then restores a mode. */
+    return read_and_inherit(old, fd, may_narrow, m);
 }

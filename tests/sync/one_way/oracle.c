@@ -24,7 +24,6 @@ struct path_facts {
     bool is_fresh;                 /* a user has written it in the target since the plan */
     bool has_hidden_edit;          /* in the source */
     bool has_hidden_target_edit;   /* in the target */
-    bool has_lost_group;           /* in its last replacement, so it has a narrower mode */
     bool is_held, is_held_for_now; /* for good; in this run */
     uint64_t last_copy;            /* the content that only the target has since a rollback */
 };
@@ -292,7 +291,7 @@ static bool is_beginning_of_grown_file(const struct model_file *copy) {
 }
 
 static void check_replacement(const struct model_file *old, const struct model_file *replacement) {
-    struct path_facts *p = facts_of(old->path);
+    const struct path_facts *p = facts_of(old->path);
     const bool is_incomplete = replacement->content == 0 && !is_beginning_of_grown_file(replacement);
     if ((!replacement->is_durable && !p->is_touched) || is_incomplete) {
         model_fail("%s is replaced by a file that is incomplete or not flushed", old->path);
@@ -305,7 +304,6 @@ static void check_replacement(const struct model_file *old, const struct model_f
     if (setup->target == &disk_side && setup->disk.user != 0 && !p->is_touched) {
         access_check(old, replacement);
     }
-    p->has_lost_group = old->group == MODEL_FOREIGN_GROUP;
     if (!setup->updates || replacement->content == old->content) {
         return;
     }
@@ -399,8 +397,7 @@ static void check_copy(const struct model_file *file, const struct model_file *c
     if (copy->content != file->content || !looks_equal) {
         model_fail("the copy of %s differs", file->path);
     }
-    const bool has_mode = p->has_lost_group ? (copy->mode & ~file->mode) == 0 : copy->mode == file->mode;
-    if (!setup->disk.is_exfat && (!has_mode || (setup->disk.user == 0 && copy->owner != file->owner))) {
+    if (!setup->disk.is_exfat && (copy->mode != file->mode || (setup->disk.user == 0 && copy->owner != file->owner))) {
         model_fail("the copy of %s has another mode or owner", file->path);
     }
     p->is_known = p->was_ever_known = !disk_refuses_state;
