@@ -32,7 +32,7 @@ struct judgement {
     uint64_t left, created, held;             /* files that stay; those of them that are new; older holds */
     uint64_t losses, moves;
     uint64_t counted_losses; /* without clutter */
-    bool is_blind;           /* any file may have moved into a corrupt directory of the other side */
+    bool is_blind;           /* any file may have moved into an unreadable directory of the other side */
 };
 
 static bool is_deletion(const struct merge_item *item) {
@@ -129,18 +129,21 @@ static uint64_t name_of(const struct tree_entry *file) {
     return base_path_key(sys_base_name(file->path));
 }
 
-/* A file that has moved into a directory without access is intact, like one in an excluded directory. After an I/O
- * error, its old path may have the last copy (I23). */
-static bool is_corrupt_directory(const struct tree_entry *entry) {
+/* After an I/O error, the old path of a moved file may have the last copy (I23). A directory without access counts
+ * only if it has no row, because it may then be a renamed one. A known one is like an excluded directory. */
+static bool may_hide_moves(const struct merge *m, const struct merge_item *item, const struct tree_entry *entry) {
+    if (!entry->is_directory || entry->state != ENTRY_UNREADABLE || clutter_is_path(entry->path)) {
+        return false;
+    }
     const bool is_denied = entry->error == EACCES || entry->error == EPERM;
-    return entry->is_directory && entry->state == ENTRY_UNREADABLE && !is_denied && !clutter_is_path(entry->path);
+    return !is_denied || !base_has(m->base, BASE_AGREED, item->key);
 }
 
 /* A file that waits for a name, or that the local disk refuses, must not keep the old one from making way. */
 static void note_item(struct judgement *j, const struct merge_item *item) {
     const enum side target = step_target(j->step);
     const struct tree_entry *source = item->entry[other_side(target)];
-    j->is_blind |= source && is_corrupt_directory(source);
+    j->is_blind |= source && may_hide_moves(j->merge, item, source);
     if (!source || source->is_directory || item->state == ITEM_LEFT_OUT || step_deletes(item->step)) {
         return;
     }

@@ -377,6 +377,17 @@ static void directory_delays_deletions(enum disk_hiding hiding, bool delays) {
     world_settle();
 }
 
+static void renamed_directory_is_denied(void) {
+    begin("a directory is renamed, and loses its access", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    rename_file(MACHINE, "d", "e");
+    disk_hide("e", HIDING_DENIED);
+    run_later();
+    expect_stored("d/b");
+    world_settle();
+    expect(has_file(FOLDER, "e/b") && !has_file(FOLDER, "d/b"), "the rename does not arrive");
+}
+
 /* ---- copies of a directory ---- */
 
 static void old_backup_returns(void) {
@@ -638,6 +649,7 @@ void stories_run(void) {
     unreadable_file_delays_only_its_old_path();
     directory_delays_deletions(HIDING_DENIED, false);
     directory_delays_deletions(HIDING_BROKEN, true);
+    renamed_directory_is_denied();
     old_backup_returns();
     copy_has_lost_modes_and_times();
     copy_follows_a_rollback();
