@@ -66,6 +66,19 @@ wait_for 120 "the rename of a file that does not fit twice" cmp -s a/renamed sma
 stop watcher
 ok "a watcher renames a file that does not fit twice"
 
+leave_kib() {
+    cat /dev/zero >>small/other 2>/dev/null
+    truncate -s "-$1K" small/other
+}
+
+for kib in 300 20; do
+    leave_kib "$kib"
+    mv a/renamed* "a/renamed$kib"
+    must sync --two-way a "$folder"
+    syncs "a rename arrives with $kib KiB free" 0 '.fetched == 1 and .trashed == 1' small/b
+    rm small/other
+done
+
 mkdir a/mounted
 echo below >a/mounted/file
 must sync --two-way a "$folder"

@@ -37,7 +37,8 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
         return item_fail(f->item, ESTALE);
     }
     /* Other programs and passes may take the space that was planned for this file. */
-    if ((f->size + size) / SPACE_CHECK_BYTES > f->size / SPACE_CHECK_BYTES && space_is_exhausted(f->pass->sync)) {
+    const bool must_check = (f->size + size) / SPACE_CHECK_BYTES > f->size / SPACE_CHECK_BYTES && !f->item->is_heir;
+    if (must_check && space_is_exhausted(f->pass->sync)) {
         return item_fail(f->item, ENOSPC);
     }
     if (f->temp.fd < 0) {

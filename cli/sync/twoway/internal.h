@@ -43,6 +43,7 @@ struct two_way {
     struct key_set failed_large;
     struct key_set unfitting_large; /* those of them that lack space */
     uint64_t retry_ms, backoff_ms;  /* of those */
+    struct key_set heirs;           /* from merge_find_heirs */
     uint64_t unthinned_bytes;       /* in the trash */
     struct two_way_counts counts;   /* of a single run */
     struct shoal *spare;            /* the handle of the last pass, or NULL; no large pass uses it */
@@ -137,7 +138,7 @@ uint64_t trash_shrink(const struct two_way *sync, uint64_t bytes);
 /* space.c */
 bool space_is_error(int error);
 void space_prepare(struct two_way_pass *pass); /* before the first step of a whole pass */
-void space_keep_spare(const struct two_way *sync);
+void space_keep_spare(const struct two_way_pass *pass);
 void space_relax(const struct two_way *sync); /* after a whole pass in which all files have fitted */
 /* Takes the errno of a failed write. Returns whether another attempt may succeed. */
 bool space_free_for_base(const struct two_way *sync, int error);

@@ -63,6 +63,7 @@ struct merge_item {
     bool is_obstructed; /* its step waits until a name or space is free */
     bool is_in_the_way; /* it has a name that another item needs */
     bool lacks_space;   /* it has failed for that reason */
+    bool is_heir;       /* its download takes the space of its old path, or it is a directory above such a file */
     bool is_moved;      /* it is to be trashed, but the directory has it under a new path */
     bool has_touched;   /* its local step may have had an effect */
     bool must_flush;    /* a local directory */
@@ -100,6 +101,10 @@ static inline const struct tree_entry *item_entry(const struct merge_item *item)
 
 static inline struct row_path item_path(const struct merge_item *item) {
     return (struct row_path){item_entry(item)->path, item_entry(item)->is_directory};
+}
+
+static inline uint64_t item_fingerprint(const struct merge_item *item) {
+    return item->key ^ item->stamp[SIDE_LOCAL] ^ item->stamp[SIDE_STORED];
 }
 
 /* The items below the root. There are none before merge_begin. */
@@ -197,6 +202,11 @@ struct disk_budget {
 uint64_t merge_needed_bytes(struct merge *m, uint64_t block_bytes); /* for all local copies that are due */
 /* Fails those that do not fit. Returns the bytes of the others. */
 uint64_t merge_fit(struct merge *m, struct disk_budget budget);
+/* An heir is a renamed file that did not fit beside its old path. Once that is deleted, the heir gets its space before
+ * any other download, and whatever the reserve. This follows the deletions, and adds the fingerprints of the heirs. */
+void merge_find_heirs(const struct merge *m, struct key_set *heirs);
+void merge_mark_heirs(struct merge *m, struct key_set *heirs); /* sets `is_heir` */
+bool merge_awaits_heir(const struct merge *m);
 
 /* ---- surplus.c ---- */
 

@@ -234,6 +234,7 @@ int pass_begin(struct two_way_pass *pass) {
     pass->has_steps = sync->root < 0;
     share_listings(pass);
     prepare_items(pass);
+    merge_mark_heirs(&pass->merge, &sync->heirs);
     pass->generation = sync->generation;
     if (!pass->up.is_partial || !merge_is_quiet(&pass->merge)) {
         TRY(evidence_check(pass, connections));
@@ -392,7 +393,10 @@ int pass_run_deletions(struct two_way_pass *pass) {
         return CLI_DONE;
     }
     merge_confirm_moves(&pass->merge, local_has_arrived, sync);
-    return run_steps(pass, true);
+    const int exit_code = run_steps(pass, true);
+    merge_find_heirs(&pass->merge, &sync->heirs);
+    merge_mark_heirs(&pass->merge, &sync->heirs);
+    return exit_code;
 }
 
 /* ---- the end ----------------------------------------------------------------------------------------------------- */
@@ -415,8 +419,9 @@ void pass_tidy(struct two_way_pass *pass) {
         trash_thin(sync);
         sync->unthinned_bytes = 0;
     }
-    space_keep_spare(sync);
+    space_keep_spare(pass);
     if (pass->merge.items && has_fitted_all(pass)) {
+        key_set_clear(&sync->heirs);
         space_relax(sync);
     }
 }

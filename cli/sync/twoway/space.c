@@ -126,10 +126,11 @@ static uint64_t spare_bytes(const struct two_way *sync) {
     return (base_count(&sync->base, BASE_AGREED) / SPARE_STEP_ROWS + 1) * (uint64_t)SPARE_STEP;
 }
 
-void space_keep_spare(const struct two_way *sync) {
+void space_keep_spare(const struct two_way_pass *pass) {
+    const struct two_way *sync = pass->sync;
     const off_t old_size = size_of_holder(sync, SPARE);
     uint64_t size = (uint64_t)MAX(old_size, 0);
-    if (size >= spare_bytes(sync)) {
+    if (size >= spare_bytes(sync) || merge_awaits_heir(&pass->merge)) {
         return;
     }
     const uint64_t wanted = MIN(spare_bytes(sync), read_space(sync).size_bytes / SPARE_SHARE);
@@ -201,7 +202,7 @@ static void make_room(struct two_way_pass *pass, struct local_space space, uint6
 
 void space_prepare(struct two_way_pass *pass) {
     const struct two_way *sync = pass->sync;
-    space_keep_spare(sync);
+    space_keep_spare(pass);
     if (size_of_holder(sync, RESERVE) < 0) {
         fill_reserve(sync);
     }

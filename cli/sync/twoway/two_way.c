@@ -69,6 +69,7 @@ void two_way_close(struct two_way *sync) {
     base_release(&sync->base);
     key_set_clear(&sync->failed_large);
     key_set_clear(&sync->unfitting_large);
+    key_set_clear(&sync->heirs);
     sys_close(sync->watcher_lock);
     CHECK(pthread_mutex_destroy(&sync->mutex) == 0);
     free(sync);
@@ -100,10 +101,6 @@ static bool may_succeed_next_time(const struct two_way_pass *pass) {
         }
     }
     return pass->must_repeat;
-}
-
-static uint64_t item_fingerprint(const struct merge_item *item) {
-    return item->key ^ item->stamp[SIDE_LOCAL] ^ item->stamp[SIDE_STORED];
 }
 
 static bool needs_large_pass(const struct merge_item *item) {

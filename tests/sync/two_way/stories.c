@@ -553,6 +553,19 @@ static void renamed_file_needs_its_own_space(void) {
     expect(has_file(MACHINE, "b"), "the old path of a file keeps its new one from arriving");
 }
 
+static void renamed_file_meets_the_reserve(enum disk_limit limit, const char *path) {
+    begin("a file is renamed on a disk that has less than its reserve, and another one wants its space", 1, FOLDER,
+          false);
+    (void)receive_version("a", MODEL_SIZE_MAX);
+    disk_side.remove(TWO_WAY_HOME "/reserve");
+    disk_restrict(limit, RESERVE_MIN / 2);
+    rename_file(FOLDER, "a", path);
+    save_as(FOLDER, "b", oracle_new_content(), PHOTO_SIZE / 2);
+    run_later();
+    expect(has_file(MACHINE, path), "a renamed file is under neither of its names");
+    expect(!has_file(MACHINE, "b"), "a new file takes the reserve");
+}
+
 static void small_file_meets_the_reserve(void) {
     begin("a disk has less than its reserve, and a small file arrives", 1, FOLDER, false);
     (void)receive_version("a", SIZE);
@@ -662,6 +675,9 @@ void stories_run(void) {
         file_can_never_fit(limit);
     }
     renamed_file_needs_its_own_space();
+    renamed_file_meets_the_reserve(LIMIT_SIZE, "c");
+    renamed_file_meets_the_reserve(LIMIT_SIZE, "d/c");
+    renamed_file_meets_the_reserve(LIMIT_QUOTA, "c");
     small_file_meets_the_reserve();
     small_files_fill_the_disk();
 }
