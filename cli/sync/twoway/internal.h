@@ -44,6 +44,7 @@ struct two_way {
     struct key_set unfitting_large; /* those of them that lack space */
     uint64_t retry_ms, backoff_ms;  /* of those */
     struct key_set heirs;           /* from merge_find_heirs */
+    uint64_t lent_bytes;            /* that the spare file has given up for the base */
     uint64_t unthinned_bytes;       /* in the trash */
     struct two_way_counts counts;   /* of a single run */
     struct shoal *spare;            /* the handle of the last pass, or NULL; no large pass uses it */
@@ -141,7 +142,7 @@ void space_prepare(struct two_way_pass *pass); /* before the first step of a who
 void space_keep_spare(const struct two_way_pass *pass);
 void space_relax(const struct two_way *sync); /* after a whole pass in which all files have fitted */
 /* Takes the errno of a failed write. Returns whether another attempt may succeed. */
-bool space_free_for_base(const struct two_way *sync, int error);
+bool space_free_for_base(struct two_way *sync, int error);
 void space_plan(struct two_way_pass *pass); /* frees the space for the due steps, and fails those that do not fit */
 bool space_is_exhausted(const struct two_way *sync); /* a running download must end */
 void space_review(struct two_way_pass *pass);        /* after those steps */

@@ -126,14 +126,29 @@ static uint64_t spare_bytes(const struct two_way *sync) {
     return (base_count(&sync->base, BASE_AGREED) / SPARE_STEP_ROWS + 1) * (uint64_t)SPARE_STEP;
 }
 
+/* Returns how many of these bytes are free beside the user's reserve. */
+static uint64_t measure_surplus(const struct two_way *sync, uint64_t wanted) {
+    const struct local_space space = read_space(sync);
+    const uint64_t on_disk = MIN(wanted, saturating_sub(space.free_bytes, reserve_of(space, DISK_RESERVE_MAX)));
+    if (on_disk == 0 || !has_met_quota(sync)) {
+        return on_disk;
+    }
+    const uint64_t reserve_bytes = reserve_of(space, QUOTA_RESERVE_MAX);
+    return saturating_sub(measure_quota(sync, on_disk + reserve_bytes), reserve_bytes);
+}
+
+/* Of the user's reserve, it takes back only the bytes that it has lent to the base. */
 void space_keep_spare(const struct two_way_pass *pass) {
-    const struct two_way *sync = pass->sync;
+    struct two_way *sync = pass->sync;
     const off_t old_size = size_of_holder(sync, SPARE);
     uint64_t size = (uint64_t)MAX(old_size, 0);
     if (size >= spare_bytes(sync) || merge_awaits_heir(&pass->merge)) {
         return;
     }
-    const uint64_t wanted = MIN(spare_bytes(sync), read_space(sync).size_bytes / SPARE_SHARE);
+    const uint64_t full_size = MIN(spare_bytes(sync), read_space(sync).size_bytes / SPARE_SHARE);
+    const uint64_t allowed_growth = MAX(measure_surplus(sync, saturating_sub(full_size, size)), sync->lent_bytes);
+    const uint64_t wanted = MIN(full_size, size + allowed_growth);
+    sync->lent_bytes = 0;
     const int fd = size < wanted ? open_holder(sync, SPARE) : -1;
     if (fd >= 0 && extend(fd, wanted, &size) == EDQUOT && empty_holder(sync, RESERVE)) {
         (void)extend(fd, wanted, &size);
@@ -163,11 +178,13 @@ void space_relax(const struct two_way *sync) {
     }
 }
 
-bool space_free_for_base(const struct two_way *sync, int error) {
+bool space_free_for_base(struct two_way *sync, int error) {
     if (!space_is_error(error)) {
         return false;
     }
-    if (size_of_holder(sync, SPARE) > 0 && empty_holder(sync, SPARE)) {
+    const off_t size = size_of_holder(sync, SPARE);
+    if (size > 0 && empty_holder(sync, SPARE)) {
+        sync->lent_bytes = (uint64_t)size;
         return true;
     }
     return trash_shrink(sync, spare_bytes(sync)) > 0;

@@ -573,6 +573,29 @@ static void small_file_meets_the_reserve(void) {
     (void)receive_version("b", SIZE);
 }
 
+static void other_program_keeps_the_disk_full(void) {
+    begin("another program takes each free byte, and files are saved", 1, MACHINE, false);
+    share_files(MACHINE);
+    for (char name[] = "e"; name[0] < 'm'; name[0]++) {
+        save(MACHINE, name);
+        disk_restrict(LIMIT_SIZE, 0);
+        run_later();
+        expect_stored(name);
+    }
+}
+
+static void spare_meets_the_reserve(enum disk_limit limit) {
+    begin("a disk has less than its reserve, and the base has no spare space", 1, FOLDER, false);
+    (void)receive_version("a", SIZE);
+    run_later();
+    disk_side.remove(TWO_WAY_HOME "/spare");
+    disk_side.remove(TWO_WAY_HOME "/reserve");
+    save_as(MACHINE, TWO_WAY_HOME "/reserve", 0, 0);
+    disk_restrict(limit, RESERVE_MIN);
+    run_later();
+    expect(disk_bytes_left() == RESERVE_MIN, "a run with nothing to do takes free space");
+}
+
 static void small_files_fill_the_disk(void) {
     begin("small files fill the disk, and one of them is edited", 1, FOLDER, false);
     (void)receive_version("z", NOTE_SIZE);
@@ -679,5 +702,8 @@ void stories_run(void) {
     renamed_file_meets_the_reserve(LIMIT_SIZE, "d/c");
     renamed_file_meets_the_reserve(LIMIT_QUOTA, "c");
     small_file_meets_the_reserve();
+    other_program_keeps_the_disk_full();
+    spare_meets_the_reserve(LIMIT_SIZE);
+    spare_meets_the_reserve(LIMIT_QUOTA);
     small_files_fill_the_disk();
 }
