@@ -131,14 +131,15 @@ int store_remove(struct two_way_pass *pass);
 /* trash.c. The first returns false with errno set. */
 bool trash_take(const struct two_way *sync, const char *slot, const char *path);
 void trash_expire(const struct two_way *sync);
-void trash_thin(const struct two_way *sync);
+void trash_thin(const struct two_way *sync, uint64_t allowed_bytes); /* for the versions of one path */
 /* These take the oldest files, until they have that many bytes. They return the bytes that they have found or freed. */
 uint64_t trash_measure(const struct two_way *sync, uint64_t bytes);
 uint64_t trash_shrink(const struct two_way *sync, uint64_t bytes);
 
 /* space.c */
 bool space_is_error(int error);
-void space_prepare(struct two_way_pass *pass); /* before the first step of a whole pass */
+uint64_t space_for_versions(const struct two_way *sync); /* the bytes that one path may take in the trash unthinned */
+void space_prepare(struct two_way_pass *pass);           /* before the first step of a whole pass */
 void space_keep_spare(const struct two_way_pass *pass);
 void space_relax(const struct two_way *sync); /* after a whole pass in which all files have fitted */
 /* Takes the errno of a failed write. Returns whether another attempt may succeed. */

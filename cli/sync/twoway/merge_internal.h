@@ -210,8 +210,11 @@ bool merge_awaits_heir(const struct merge *m);
 
 /* ---- surplus.c ---- */
 
-/* Takes a listing of the trash, whose paths are TIME/PATH. Sets `plan.taken` for the versions that go. */
-void surplus_select(struct tree_entries *trash);
+#define TRASH_ENTRY_BYTES 8192 /* for the directories of a version */
+
+/* Takes a listing of the trash, whose paths are TIME/PATH. Sets `plan.taken` for the versions that go. A path loses
+ * none while its versions take at most `allowed_bytes`. */
+void surplus_select(struct tree_entries *trash, uint64_t allowed_bytes);
 
 /* ---- conflict_name.c ---- */
 

@@ -22,7 +22,6 @@
 #define LISTED_PER_LOOKUP 16
 #define MANY_PATHS_MIN 64
 #define THIN_BYTES ((uint64_t)8 << 20) /* Thinning lists the whole trash, so a partial pass waits for this many. */
-#define TRASH_ENTRY_BYTES 8192         /* with its directories */
 #define HANDLE_MS 30000                /* A router may forget an older connection without notice. */
 
 struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks) {
@@ -416,7 +415,7 @@ void pass_tidy(struct two_way_pass *pass) {
         return;
     }
     if (sync->unthinned_bytes > (pass->up.is_partial ? THIN_BYTES : 0)) {
-        trash_thin(sync);
+        trash_thin(sync, space_for_versions(sync));
         sync->unthinned_bytes = 0;
     }
     space_keep_spare(pass);

@@ -17,10 +17,11 @@
 #define RESERVE "reserve"
 #define PROBE "probe"
 
-#define RESERVE_SHARE 50                      /* of a small disk, in place of each of the next three */
+#define RESERVE_SHARE 50                      /* of a small disk, in place of each of the next four */
 #define TRASH_RESERVE_MAX ((uint64_t)1 << 30) /* The trash gives way long before downloads stop. */
 #define DISK_RESERVE_MAX ((uint64_t)64 << 20)
 #define QUOTA_RESERVE_MAX ((uint64_t)1 << 20)
+#define VERSIONS_MAX ((uint64_t)8 << 20)
 #define SPARE_SHARE 200 /* of the disk, at most */
 #define SPARE_STEP 16384
 #define SPARE_STEP_ROWS 32 /* enough for a second base with an intent for each row */
@@ -44,6 +45,10 @@ static struct local_space read_space(const struct two_way *sync) {
 
 static uint64_t reserve_of(struct local_space space, uint64_t max_bytes) {
     return MIN(space.size_bytes / RESERVE_SHARE, max_bytes);
+}
+
+uint64_t space_for_versions(const struct two_way *sync) {
+    return reserve_of(read_space(sync), VERSIONS_MAX);
 }
 
 bool space_is_error(int error) {

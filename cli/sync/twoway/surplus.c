@@ -1,5 +1,6 @@
-/* Selects the versions that the trash gives up when it has many of one path. It keeps the first of each day, which
- * includes the oldest, and the newest few. One of those is the last good copy after ransomware. */
+/* Selects the versions that the trash gives up when those of one path take much space. It keeps the first of each day,
+ * which includes the oldest, and the newest few. Any other may be the last good copy after ransomware, so a path whose
+ * versions take little space keeps them all. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,7 +29,22 @@ static int by_path_and_age(const void *left, const void *right) {
     return order != 0 ? order : entries_compare(a->entry, b->entry);
 }
 
-void surplus_select(struct tree_entries *trash) {
+/* These are the versions of one path, from the oldest. */
+static void thin_path(const struct trashed_version *versions, size_t count, uint64_t allowed_bytes) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        bytes += versions[i].entry->size + TRASH_ENTRY_BYTES;
+    }
+    if (bytes <= allowed_bytes) {
+        return;
+    }
+    for (size_t i = 1; i + NEWEST_KEPT < count; i++) {
+        const bool is_first_of_day = strncmp(versions[i - 1].entry->path, versions[i].entry->path, DAY_SIZE) != 0;
+        versions[i].entry->plan.taken = !is_first_of_day;
+    }
+}
+
+void surplus_select(struct tree_entries *trash, uint64_t allowed_bytes) {
     struct trashed_version *versions = calloc(trash->count, sizeof(*versions));
     size_t count = 0;
     CHECK(versions);
@@ -40,12 +56,11 @@ void surplus_select(struct tree_entries *trash) {
         }
     }
     qsort(versions, count, sizeof(*versions), by_path_and_age);
-    for (size_t i = 1; i + NEWEST_KEPT < count; i++) {
-        const struct trashed_version *v = &versions[i];
-        const bool has_older = strcmp(v[-1].path, v->path) == 0;
-        const bool is_first_of_day = !has_older || strncmp(v[-1].entry->path, v->entry->path, DAY_SIZE) != 0;
-        const bool is_new = strcmp(v[NEWEST_KEPT].path, v->path) != 0;
-        v->entry->plan.taken = !is_first_of_day && !is_new;
+    for (size_t first = 0, end = 1; end <= count; end++) {
+        if (end == count || strcmp(versions[end].path, versions[first].path) != 0) {
+            thin_path(versions + first, end - first, allowed_bytes);
+            first = end;
+        }
     }
     free(versions);
 }

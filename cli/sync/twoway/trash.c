@@ -130,7 +130,7 @@ static void remove_version(int trash, const struct tree_entry *entry) {
     }
 }
 
-void trash_thin(const struct two_way *sync) {
+void trash_thin(const struct two_way *sync, uint64_t allowed_bytes) {
     struct tree_entries listing = {0};
     struct tree_scope scope;
     const int trash = safe_open(sync->home, HOME_TRASH, O_RDONLY | O_DIRECTORY);
@@ -144,7 +144,7 @@ void trash_thin(const struct two_way *sync) {
                                           .one_file_system = true,
                                           .interrupt_fd = -1},
               &scope, &listing);
-    surplus_select(&listing);
+    surplus_select(&listing, allowed_bytes);
     for (size_t i = 0; i < listing.count; i++) {
         if (listing.all[i]->plan.taken) {
             remove_version(trash, listing.all[i]);

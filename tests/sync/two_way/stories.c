@@ -474,13 +474,22 @@ static void trash_gets_many_versions(void) {
     (void)receive_version("b", SIZE);
     for (size_t i = 0; i <= VERSIONS; i++) {
         model_now_ns += i == NEXT_DAY + 1 ? DAY_NS : 0;
-        contents[i] = receive_version("a", SIZE);
+        contents[i] = receive_version("a", MODEL_SIZE_MAX);
     }
     for (size_t i = 0; i < VERSIONS; i++) {
         const bool stays = i == 0 || i == NEXT_DAY || i >= VERSIONS - 3;
         expect(disk_count_trashed(contents[i]) == stays, "the trash keeps the wrong versions");
     }
     expect(disk_count_trashed(other) == 1, "the trash has lost the only version of a path");
+}
+
+static void trash_gets_small_versions(void) {
+    enum { VERSIONS = 5 };
+    begin("the trash gets small versions of one path", 1, FOLDER, false);
+    for (size_t i = 0; i <= VERSIONS; i++) {
+        (void)receive_version("a", SIZE);
+    }
+    expect(disk_count_trashed(0) == VERSIONS, "the trash thins versions that take little space");
 }
 
 static void only_moves_bypass_the_trash(void) {
@@ -691,6 +700,7 @@ void stories_run(void) {
     copy_follows_a_rollback();
     conflict_repeats();
     trash_gets_many_versions();
+    trash_gets_small_versions();
     only_moves_bypass_the_trash();
     new_path_has_changed();
     for (enum disk_limit limit = LIMIT_SIZE; limit <= LIMIT_LAZY_QUOTA; limit++) {
