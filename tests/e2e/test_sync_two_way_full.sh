@@ -39,6 +39,24 @@ must sync --two-way a "$folder"
 syncs "but not if it would take the last blocks" 1 '.fetched == 0 and .failed == 1' small/b
 
 rm a/image
+random_file a/junk 14000000
+must sync --two-way a "$folder"
+must sync --two-way small/b "$folder"
+rm a/junk
+must sync --two-way a "$folder"
+must sync --two-way small/b "$folder"
+random_file a/image 26000000
+truncate -s 40M a/image
+must sync --two-way a "$folder"
+syncs "a sparse file that can never fit is skipped" 1 '.fetched == 0 and .failed == 1' small/b
+holds "it leaves the trash alone" [ -n "$(find small/b/.shoal-sync/trash -name junk)" ]
+truncate -s 14000000 a/image
+truncate -s 40M a/image
+must sync --two-way a "$folder"
+syncs "a sparse file takes its space from the trash" 0 '.fetched == 1' small/b
+holds "and is complete" cmp -s a/image small/b/image
+
+rm a/image small/b/image
 for i in 1 2 3 4 5 6 7 8 9; do random_file "a/photos/$i" 3100000; done
 echo last >a/z
 must sync --two-way a "$folder"

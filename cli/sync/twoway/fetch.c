@@ -12,11 +12,13 @@
 #include "cli/sync/twoway/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/system/file_tree.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define SPACE_CHECK_BYTES ((uint64_t)1 << 20)
+#define HOLE_SIZE ((size_t)4096)
 
 struct file_fetch {
     struct two_way_pass *pass;
@@ -29,25 +31,63 @@ struct file_fetch {
     struct temp_file temp; /* fd -1: the content is the target of a link, and goes into the worker's block */
     struct shoal_hasher *hasher;
     uint64_t size;
+    int space_error;      /* The rest of a sparse file is only measured. */
+    uint64_t trash_bytes; /* at that error */
 };
+
+/* Returns an errno. Other programs and passes may take the space that was planned for this file. */
+static int write_bytes(const struct file_fetch *f, const uint8_t *bytes, size_t size) {
+    const bool must_check = (f->size + size) / SPACE_CHECK_BYTES > f->size / SPACE_CHECK_BYTES && !f->item->is_heir;
+    if (must_check && space_is_exhausted(f->pass->sync)) {
+        return ENOSPC;
+    }
+    if (f->temp.fd < 0) {
+        memcpy(f->worker->block + f->size, bytes, size);
+        return 0;
+    }
+    return file_write(f->temp.fd, bytes, size, f->stored->metadata.flags & METADATA_SPARSE);
+}
+
+/* Returns the bytes of the blocks that are not holes. */
+static uint64_t count_data(const uint8_t *bytes, size_t size) {
+    static const uint8_t hole[HOLE_SIZE];
+    uint64_t count = 0;
+    for (size_t at = 0; at < size; at += HOLE_SIZE) {
+        if (memcmp(bytes + at, hole, MIN(size - at, HOLE_SIZE)) != 0) {
+            count += HOLE_SIZE;
+        }
+    }
+    return count;
+}
+
+/* The size of a sparse file does not show whether the trash can make room for it. So its download goes on without
+ * writing, until it has more data than the trash has bytes. Returns an errno if the download must end. */
+static int write_or_measure(struct file_fetch *f, const uint8_t *bytes, size_t size) {
+    if (f->space_error == 0) {
+        const int error = write_bytes(f, bytes, size);
+        const bool is_sparse = f->temp.fd >= 0 && (f->stored->metadata.flags & METADATA_SPARSE);
+        if (!is_sparse || !space_is_error(error)) {
+            return error;
+        }
+        if (ftruncate(f->temp.fd, 0) != 0) {
+            return error;
+        }
+        f->space_error = error;
+        f->trash_bytes = trash_measure(f->pass->sync, UINT64_MAX);
+        f->item->missing_bytes = space_reserve(f->pass->sync, error);
+    }
+    f->item->missing_bytes += count_data(bytes, size);
+    return f->item->missing_bytes > f->trash_bytes ? f->space_error : 0;
+}
 
 static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_fetch *f = ctx;
     if (size > f->stored->size - f->size) {
         return item_fail(f->item, ESTALE);
     }
-    /* Other programs and passes may take the space that was planned for this file. */
-    const bool must_check = (f->size + size) / SPACE_CHECK_BYTES > f->size / SPACE_CHECK_BYTES && !f->item->is_heir;
-    if (must_check && space_is_exhausted(f->pass->sync)) {
-        return item_fail(f->item, ENOSPC);
-    }
-    if (f->temp.fd < 0) {
-        memcpy(f->worker->block + f->size, bytes, size);
-    } else {
-        const int error = file_write(f->temp.fd, bytes, size, f->stored->metadata.flags & METADATA_SPARSE);
-        if (error != 0) {
-            return item_fail(f->item, error);
-        }
+    const int error = write_or_measure(f, bytes, size);
+    if (error != 0) {
+        return item_fail(f->item, error);
     }
     shoal_hasher_add(f->hasher, bytes, size);
     progress_add(&f->pass->down.progress, size);
@@ -75,12 +115,16 @@ static int get_listed_version(struct file_fetch *f) {
 /* It sets the digest of the content, which the listing may lack. */
 static int receive(struct file_fetch *f, struct folder_delta *delta) {
     struct shoal_digest digest;
-    f->size = 0;
+    f->size = f->item->missing_bytes = 0;
+    f->space_error = 0;
     f->hasher = shoal_hasher_new();
     CHECK(f->hasher);
     const int exit_code = delta ? folder_delta_read(delta, take_bytes, f) : get_listed_version(f);
     CHECK(shoal_hasher_finish(f->hasher, &digest) == 0);
     TRY(exit_code);
+    if (f->space_error != 0) {
+        return item_fail(f->item, f->space_error);
+    }
     if (f->size != f->stored->size) {
         return item_fail(f->item, ESTALE);
     }

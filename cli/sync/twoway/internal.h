@@ -138,6 +138,7 @@ uint64_t trash_shrink(const struct two_way *sync, uint64_t bytes);
 
 /* space.c */
 bool space_is_error(int error);
+uint64_t space_reserve(const struct two_way *sync, int error); /* the bytes of the disk or the quota that stay free */
 uint64_t space_for_versions(const struct two_way *sync); /* the bytes that one path may take in the trash unthinned */
 void space_prepare(struct two_way_pass *pass);           /* before the first step of a whole pass */
 void space_keep_spare(const struct two_way_pass *pass);

@@ -50,6 +50,7 @@ struct merge_item {
     uint64_t key, stamp[SIDES];
     uint64_t local_time_ns;    /* this, the stamps and `local_mode` follow the steps */
     uint64_t received_bytes;   /* of its download */
+    uint64_t missing_bytes;    /* that the trash must free for a sparse file; 0: not measured */
     const char *cause;         /* of a failure that is still to be printed; or NULL */
     int error;                 /* likewise, as an errno */
     uint16_t local_mode, mode; /* permissions, or MODE_UNKNOWN; `mode` is what both sides will have */

@@ -47,6 +47,10 @@ static uint64_t reserve_of(struct local_space space, uint64_t max_bytes) {
     return MIN(space.size_bytes / RESERVE_SHARE, max_bytes);
 }
 
+uint64_t space_reserve(const struct two_way *sync, int error) {
+    return reserve_of(read_space(sync), error == EDQUOT ? QUOTA_RESERVE_MAX : DISK_RESERVE_MAX);
+}
+
 uint64_t space_for_versions(const struct two_way *sync) {
     return reserve_of(read_space(sync), VERSIONS_MAX);
 }
@@ -239,15 +243,20 @@ void space_plan(struct two_way_pass *pass) {
     }
 }
 
-/* Some file systems only pretend to allocate, so a failed download must also be able to take space from the trash. */
+/* Some file systems only pretend to allocate, and a sparse file has no known need. So a failed download must also
+ * be able to take space from the trash. */
 void space_review(struct two_way_pass *pass) {
     const struct two_way *sync = pass->sync;
     uint64_t missing_bytes = UINT64_MAX;
+    bool meets_quota = false;
     EACH_ITEM(item, pass) {
         if (item->lacks_space || !space_is_error(item->error) || !step_downloads(item->step)) {
             continue;
         }
-        if (item->error == EDQUOT) {
+        meets_quota |= item->error == EDQUOT;
+        if (item->missing_bytes > 0) {
+            missing_bytes = MIN(missing_bytes, item->missing_bytes);
+        } else if (item->error == EDQUOT) {
             missing_bytes = MIN(missing_bytes, item->entry[SIDE_STORED]->size - item->received_bytes + 1);
         }
         item_lacks_space(item, item->error);
@@ -255,7 +264,7 @@ void space_review(struct two_way_pass *pass) {
     if (missing_bytes == UINT64_MAX) {
         return;
     }
-    if (empty_holder(sync, RESERVE)) {
+    if (meets_quota && empty_holder(sync, RESERVE)) {
         pass->must_repeat = true;
     } else if (trash_measure(sync, missing_bytes) >= missing_bytes) {
         pass->must_repeat |= trash_shrink(sync, missing_bytes) > 0;
