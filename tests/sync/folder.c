@@ -120,7 +120,7 @@ static bool describe(const struct object *o, struct model_file *out) {
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static int begin(void) {
-    return model_call(CALL_PLAIN) && !folder_is_unreachable ? 0 : SHOAL_ERR_UNAVAILABLE;
+    return model_call(CALL_OF_FOLDER) && !folder_is_unreachable ? 0 : SHOAL_ERR_UNAVAILABLE;
 }
 
 static struct shoal_op *respond(int status, const struct object *objects, size_t count) {

@@ -70,8 +70,9 @@ __attribute__((format(printf, 1, 2))) void model_log(const char *format, ...);
 
 enum call_kind {
     CALL_PLAIN,
-    CALL_OF_STATE, /* on the base, whose faults last for whole runs */
-    CALL_CHECKED   /* directly follows the check of its condition, so no user can act before it */
+    CALL_OF_FOLDER, /* a request to the swarm */
+    CALL_OF_STATE,  /* on the base, whose faults last for whole runs */
+    CALL_CHECKED    /* directly follows the check of its condition, so no user can act before it */
 };
 /* Precedes each call of the engine, and draws the events before it. Returns false if the call must fail. */
 bool model_call(enum call_kind kind);

@@ -16,7 +16,7 @@ static bool must_survive[CONTENTS_MAX], was_moved[CONTENTS_MAX];
 static uint64_t last_content;
 static size_t sole_writer;
 static struct model_listing unseen[MODEL_DISKS];
-static bool keeps_content; /* the put that is being reported */
+static bool changes_only_mode; /* the put that is being reported */
 
 bool is_of_user(const struct model_file *file) {
     return !strstr(file->path, ".shoal-");
@@ -124,12 +124,21 @@ void oracle_file_seen(size_t machine, const char *path) {
 }
 
 /* A stored file that gives way to a directory arrives under its conflict name. */
-static void note_written(const char *path) {
+static void note_written(const struct model_file *file) {
+    static struct model_listing stored;
     char original[MODEL_PATH_SIZE];
-    const char *tag = strstr(path, ".conflict-");
-    (void)snprintf(original, sizeof(original), "%.*s", tag ? (int)(tag - path) : 0, path);
-    oracle_file_seen(world_machine(), path);
-    oracle_file_seen(world_machine(), original);
+    const char *tag = strstr(file->path, ".conflict-");
+    oracle_file_seen(world_machine(), file->path);
+    if (!tag) {
+        return;
+    }
+    (void)snprintf(original, sizeof(original), "%.*s", (int)(tag - file->path), file->path);
+    world_list(FOLDER, &stored);
+    for (const struct model_file *f = stored.files; f < stored.files + stored.count; f++) {
+        if (f->content == file->content && strcmp(f->path, original) == 0) {
+            oracle_file_seen(world_machine(), original);
+        }
+    }
 }
 
 void oracle_machine_blinded(size_t machine) {
@@ -154,17 +163,17 @@ void oracle_write(const struct model_side *side, const struct model_file *file) 
     const bool is_trashed = strstr(file->path, "/trash/") != NULL,
                is_conflict = strstr(file->path, ".conflict-") != NULL;
     const bool is_from_reader = side == &folder_side && sole_writer != world_machine();
-    if (is_from_reader && keeps_content) {
+    if (is_from_reader && changes_only_mode && world_was_killed()) {
         sole_writer = NO_WRITER;
     }
-    keeps_content = false;
+    changes_only_mode = false;
     if (!is_of_user(file) && !is_trashed) {
         return;
     }
     model_log("%zu writes %s as %" PRIu64 " in the %s, mode %o", world_machine(), file->path, file->content,
               side == &disk_side ? "disk" : "folder", file->mode);
     if (!world_lacks_disk()) {
-        note_written(file->path);
+        note_written(file);
     }
     oracle_counts.writes++;
     oracle_counts.conflicts += side == &folder_side && is_conflict;
@@ -187,7 +196,8 @@ void oracle_destroy(const struct model_side *side, const struct model_file *old,
     if (!is_of_user(old)) {
         return;
     }
-    keeps_content = replacement && replacement->content == old->content;
+    const bool keeps_content = replacement && replacement->content == old->content;
+    changes_only_mode = keeps_content && replacement->mode != old->mode;
     if (!replacement) {
         model_log("%zu removes %s", world_machine(), old->path);
         oracle_counts.writes++;

@@ -23,6 +23,7 @@ void world_list(size_t side, struct model_listing *out);
 size_t world_machine(void);
 bool world_is_running(size_t machine);
 bool world_has_raced(void);  /* A user has changed this disk during the present run. */
+bool world_was_killed(void); /* An earlier run of this machine was. */
 bool world_lacks_disk(void); /* A sync then fills the bare mount point. */
 
 bool is_of_user(const struct model_file *file);

@@ -11,6 +11,7 @@
 #define MACHINE 0
 #define SIZE 8
 #define NOTE_SIZE 512
+#define BLOCK_BYTES 512
 #define POWER_SEEDS 4 /* A power cut undoes names only in some. */
 #define PHOTOS 12     /* more than any limit and trash of a seed */
 #define RESERVE_MIN 8192
@@ -630,6 +631,16 @@ static void save_photos(unsigned count) {
     }
 }
 
+static uint64_t bytes_of_base(void) {
+    world_list(MACHINE, &story.before);
+    for (const struct model_file *f = story.before.files; f < story.before.files + story.before.count; f++) {
+        if (strcmp(f->path, TWO_WAY_HOME "/base") == 0) {
+            return (f->size + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+        }
+    }
+    return 0;
+}
+
 void stories_overfill(void (*limit_disk)(void)) {
     story.time_ns = model_now_ns;
     save(FOLDER, "kept");
@@ -637,15 +648,15 @@ void stories_overfill(void (*limit_disk)(void)) {
     run_later();
     save(MACHINE, "before");
     limit_disk();
-    const uint64_t free_bytes = disk_bytes_left();
+    const uint64_t free_bytes = disk_bytes_left(), base_bytes = bytes_of_base();
     save_photos(PHOTOS);
     run_later();
     expect(has_file(FOLDER, "before"), "a full disk keeps an edit from the folder");
-    const bool has_reserve = disk_bytes_left() >= MIN(free_bytes / 2, RESERVE_MIN);
-    expect(has_reserve || count_files(MACHINE, "photos/") == 0, "downloads leave no reserve");
+    const size_t photos = count_files(MACHINE, "photos/");
+    const uint64_t excused_bytes = photos == 0 ? saturating_sub(bytes_of_base(), base_bytes) : 0;
+    expect(disk_bytes_left() + excused_bytes >= MIN(free_bytes / 2, RESERVE_MIN), "a run leaves no reserve");
 
     const uint64_t bytes_read = folder_bytes_read;
-    const size_t photos = count_files(MACHINE, "photos/");
     run_later();
     const size_t new_photos = count_files(MACHINE, "photos/") - photos;
     expect(folder_bytes_read - bytes_read == new_photos * PHOTO_SIZE, "a file that does not fit is fetched again");

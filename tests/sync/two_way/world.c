@@ -38,10 +38,10 @@ static const struct model_filter {
                {"--only=/d/g", "d/g", true}};
 
 struct machine {
-    bool is_running, is_dead, is_full, is_away;
+    bool is_running, is_dead, was_killed, is_full, is_away;
     const struct model_filter *filter; /* or NULL */
     struct mirror *watcher;
-    bool is_in_pass, is_looking, has_raced;
+    bool is_in_pass, is_about_to_read, is_looking, has_raced;
     unsigned calls_left;          /* until it is killed, unless that is 0 */
     struct model_listing seen[2]; /* by its followers: of its disk, and of the folder */
     struct model_listing former;  /* the files that its users have seen */
@@ -74,6 +74,10 @@ bool world_is_running(size_t machine) {
 
 bool world_has_raced(void) {
     return w.machines[w.current].has_raced;
+}
+
+bool world_was_killed(void) {
+    return w.machines[w.current].was_killed;
 }
 
 bool world_lacks_disk(void) {
@@ -380,7 +384,10 @@ static void interleave(struct machine *m) {
     const size_t other = model_draw(MODEL_DISKS);
     if (m->watcher && !m->is_in_pass && pthread_mutex_trylock(&m->watcher->two_way->mutex) == 0) {
         (void)pthread_mutex_unlock(&m->watcher->two_way->mutex);
+        const bool was_looking = m->is_looking;
+        m->is_looking = false;
         run_pass(m);
+        m->is_looking = was_looking;
     } else if (!w.machines[other].is_running) {
         (void)run_sync(other, false, one_in(4));
     }
@@ -408,7 +415,7 @@ bool model_call(enum call_kind kind) {
         }
     } else if (event <= 4 && kind != CALL_OF_STATE) {
         model_log("a call of %zu fails", w.current);
-        if (m->is_looking) {
+        if (m->is_looking && kind != CALL_OF_FOLDER) {
             oracle_machine_blinded(w.current);
         }
         return false;
@@ -458,7 +465,7 @@ REPLACE(bool, merge_admit, struct merge *m, struct batch_limits limits) {
     return real_merge_admit(m, limits);
 }
 
-/* A call that fails in one of these two hides a path. */
+/* A call on the disk that fails in a scan, or in the reading of a file, hides a path. */
 extern __typeof__(scan_tree) real_scan_tree __asm__("__real_scan_tree");
 REPLACE(void, scan_tree, const struct scan_params *params, const struct tree_scope *scope, struct tree_entries *out) {
     w.machines[w.current].is_looking = params->prefix != NULL; /* and not for the trash */
@@ -466,11 +473,20 @@ REPLACE(void, scan_tree, const struct scan_params *params, const struct tree_sco
     w.machines[w.current].is_looking = false;
 }
 
+/* Only the workers of read_contents read local files. The flush that follows them hides nothing. */
 extern __typeof__(read_contents) real_read_contents __asm__("__real_read_contents");
 REPLACE(int, read_contents, struct two_way_pass *pass) {
-    w.machines[w.current].is_looking = true;
-    const int exit_code = real_read_contents(pass);
-    w.machines[w.current].is_looking = false;
+    w.machines[w.current].is_about_to_read = true;
+    return real_read_contents(pass);
+}
+
+extern __typeof__(pass_run_workers) real_pass_run_workers __asm__("__real_pass_run_workers");
+REPLACE(int, pass_run_workers, struct two_way_pass *pass, item_test *takes, item_work *work) {
+    struct machine *m = &w.machines[w.current];
+    m->is_looking = m->is_about_to_read;
+    m->is_about_to_read = false;
+    const int exit_code = real_pass_run_workers(pass, takes, work);
+    m->is_looking = false;
     return exit_code;
 }
 
@@ -578,6 +594,7 @@ static int run_sync(size_t machine, bool watches, bool allows_empty) {
     m->is_running = w.is_in_engine = true;
     const int exit_code = cli_run(&command_sync, argc, argv);
     m->is_running = false;
+    m->was_killed |= m->is_dead;
     w.is_in_engine = was_in_engine;
     model_log("%zu exits with %d", machine, exit_code);
     (void)select_machine(before);
