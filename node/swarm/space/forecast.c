@@ -564,6 +564,16 @@ static bool has_limits(const struct roster *r) {
     return false;
 }
 
+/* If the goal has too few voters, the present ones count. One of them may be out, and keep its vote (I27). */
+static struct arc_strength lasting_strength(const struct roster *r, uint32_t group, struct arc_strength possible) {
+    const struct arc_strength goal = strength_of(r->members, groups_goal(r->params.groups, group));
+    const struct route *route = groups_route(r->params.groups, group);
+    if (goal.quorum[DOMAIN_NODE] >= possible.quorum[DOMAIN_NODE] || route->count == 0) {
+        return goal;
+    }
+    return strength_of(r->members, (struct arc_nodes){.voters = route->nodes, .voter_count = route->count});
+}
+
 uint32_t forecast_crowded_arcs(const struct roster *r) {
     const uint32_t arcs = UINT32_C(1) << r->swarm.settings.bits;
     if (!has_limits(r)) {
@@ -575,7 +585,7 @@ uint32_t forecast_crowded_arcs(const struct roster *r) {
     }
     uint32_t count = 0;
     for (uint32_t arc = 0; arc < arcs; arc++) {
-        const struct arc_strength own = strength_of(r->members, groups_goal(r->params.groups, arc + 1));
+        const struct arc_strength own = lasting_strength(r, arc + 1, possible);
         const bool has_its_voters = own.quorum[DOMAIN_NODE] >= possible.quorum[DOMAIN_NODE];
         const bool lacks_host = own.quorum[DOMAIN_HOST] < possible.quorum[DOMAIN_HOST];
         const bool lacks_zone = own.quorum[DOMAIN_ZONE] < possible.quorum[DOMAIN_ZONE];
