@@ -509,7 +509,7 @@
     X(join_shared_host, "join-shared-host", "I22, a part-time node joins on the machine of a steady one")              \
     X(host_out, "host-out", "a machine with two nodes that stays away")                                                \
     X(host_out_wide, "host-out-wide", "the same if it holds two of an arc's six replicas")                             \
-    X(absent_vote, "absent-vote", "I27, a node that nobody has replaced returns after another has died")               \
+    X(absent_vote, "absent-vote", "I27, a node without a replacement returns after another has died")                  \
     X(absent_replica, "absent-replica", "I27, the second server returns full, and keeps its replica and its copies")   \
     X(absent_rebuild, "absent-rebuild", "I26, a returned node that is full holds up no rebuild")                       \
     X(absent_join, "absent-join", "I22, a new machine helps a swarm whose returned node is full")                      \
