@@ -50,6 +50,7 @@ struct two_way {
     struct shoal *spare;            /* the handle of the last pass, or NULL; no large pass uses it */
     uint64_t spare_until_ms;
     struct json_writer json;
+    struct sync_status *status;
 };
 
 struct two_way_pass {
