@@ -125,20 +125,3 @@ int losses_bookmark(struct shoal *shoal, const char *bucket, int action, struct 
     }
     return end_request(op, status);
 }
-
-int losses_advance_cursor(struct shoal *shoal, const char *folder, struct shoal_cursor *cursor, bool *is_replaced) {
-    struct shoal_changed_page last = {.cursor = *cursor, .more = true};
-    while (last.more) {
-        const struct shoal_changed_page *page;
-        struct shoal_op *op = shoal_changed_since(shoal, folder, &last.cursor);
-        const int exit_code = cli_report(op, shoal_changed_result(op, &page));
-        if (exit_code == CLI_DONE) {
-            last = *page;
-        }
-        shoal_op_free(op);
-        TRY(exit_code);
-        *is_replaced |= last.is_replaced;
-    }
-    *cursor = last.cursor;
-    return CLI_DONE;
-}

@@ -24,8 +24,5 @@ bool losses_are_pending(struct shoal *shoal, const char *bucket, uint64_t timeou
 /* Updates the token; see shoal_bookmark. */
 int losses_bookmark(struct shoal *shoal, const char *bucket, int action, struct shoal_bookmark_token *token,
                     bool *ret_rolled_back);
-/* Moves a folder's cursor to the present; see shoal_changed_since. Sets *is_replaced if the swarm has another history
- * than the cursor knows, even if a later request fails. */
-int losses_advance_cursor(struct shoal *shoal, const char *folder, struct shoal_cursor *cursor, bool *is_replaced);
 
 #endif

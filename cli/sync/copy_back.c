@@ -1,10 +1,7 @@
 /* Makes lost files private when a single sync returns them from a disk without modes. */
-#include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/bucket/losses.h"
 #include "cli/sync/base_file.h"
 #include "cli/sync/pair.h"
 
@@ -22,28 +19,21 @@ static bool has_invented_mode(const struct transfer *t, const struct tree_entry 
     return (stored->volume.limits & VOLUME_NO_MODES) || (entry->metadata.mode & OPEN_TO_ALL) == OPEN_TO_ALL;
 }
 
-static bool has_other_id(const struct sync_base *base, enum base_kind kind, const struct shoal_digest *id) {
-    struct shoal_digest known;
-    return base_get(base, kind, 0, &known, sizeof(known)) && memcmp(&known, id, sizeof(known)) != 0;
-}
-
 /* These are the causes for which a sync in the other direction, with this base, advises copying back. */
 static bool shows_loss(const struct transfer *t, const struct sync_base *base) {
-    char bucket[SHOAL_BUCKET_MAX + 1];
-    struct shoal_digest id;
+    struct evidence e = {.folder = t->to};
     uint64_t stamp;
-    (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(t->to, "/"), t->to);
     if (base_count(base, BASE_HELD) > 0 || base_has(base, BASE_HOLDS_ALL, 0) ||
-        shoal_swarm_id(t->target_side.shoal, &id) != 0) {
+        shoal_swarm_id(t->target_side.shoal, &e.swarm) != 0) {
         return true;
     }
-    if (has_other_id(base, BASE_LAST_SWARM, &id) || has_other_id(base, BASE_MIRRORED_SWARM, &id)) {
+    if (evidence_is_other_swarm(&e, base, BASE_LAST_SWARM) || evidence_is_other_swarm(&e, base, BASE_MIRRORED_SWARM)) {
         return true;
     }
-    if (!base_has(base, BASE_BOOKMARK, get_u64(id.bytes)) && !t->options->plan.keeps_newer) {
+    if (!base_has(base, BASE_BOOKMARK, get_u64(e.swarm.bytes)) && !t->options->plan.keeps_newer) {
         return false; /* an ordinary upload */
     }
-    return losses_stamp(t->target_side.shoal, bucket, &stamp) != CLI_DONE || stamp != 0;
+    return evidence_read_stamp(&e, t->target_side.shoal, &stamp) != CLI_DONE || stamp != 0;
 }
 
 static bool may_have_lost_files(const struct transfer *t) {

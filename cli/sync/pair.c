@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -42,35 +41,33 @@ void pair_check_root(struct tree_pair *pair, bool is_gone) {
 /* ---- the evidence ------------------------------------------------------------------------------------------------ */
 
 static int read_record(struct tree_pair *pair, struct shoal *source, uint64_t *ret_stamp) {
+    struct evidence *e = &pair->evidence;
     const int action = pair->options->dry_run ? SHOAL_BOOKMARK_CHECK : SHOAL_BOOKMARK_MOVE;
-    struct shoal_bookmark_token before = {0};
-    bool is_rolled_back = false;
     if (!pair->has_swarm) {
-        TRY(cli_report_last(shoal_swarm_id(source, &pair->swarm)));
+        TRY(cli_report_last(shoal_swarm_id(source, &e->swarm)));
         pair->has_swarm = true;
-        pair->past.loss.swarm = get_u64(pair->swarm.bytes);
+        pair->past.loss.swarm = get_u64(e->swarm.bytes);
     }
+    struct shoal_bookmark_token before = {0};
     (void)base_get(&pair->past.base, BASE_BOOKMARK, pair->past.loss.swarm, &before, sizeof(before));
-    struct shoal_bookmark_token after = before;
-    TRY(losses_bookmark(source, pair->bucket, action, &after, &is_rolled_back));
-    base_put(&pair->past.base, BASE_BOOKMARK, pair->past.loss.swarm, &after, sizeof(after));
-    pair->is_rolled_back |= is_rolled_back;
-    if (is_rolled_back && action == SHOAL_BOOKMARK_CHECK) {
+    struct evidence now = {.folder = e->folder, .bookmark = before};
+    TRY(evidence_use_bookmark(&now, source, action));
+    base_put(&pair->past.base, BASE_BOOKMARK, pair->past.loss.swarm, &now.bookmark, sizeof(now.bookmark));
+    e->is_rolled_back |= now.is_rolled_back;
+    if (now.is_rolled_back && action == SHOAL_BOOKMARK_CHECK) {
         return CLI_FAILED;
     }
-    if (is_rolled_back && memcmp(&before, &after, sizeof(after)) == 0) {
+    if (now.is_rolled_back && memcmp(&before, &now.bookmark, sizeof(before)) == 0) {
         cli_error("sync: the swarm of %s was rolled back, and has not recorded that; if it stays below protocol 13, "
                   "accept the rollback, and end any hold, by deleting %s",
                   pair->source->root, pair->file);
         return CLI_FAILED;
     }
-    return losses_stamp(source, pair->bucket, ret_stamp);
+    return evidence_read_stamp(e, source, ret_stamp);
 }
 
 static bool was_other_swarm(const struct tree_pair *pair) {
-    struct shoal_digest last;
-    return base_get(&pair->past.base, BASE_LAST_SWARM, 0, &last, sizeof(last)) &&
-           memcmp(&last, &pair->swarm, sizeof(last)) != 0;
+    return evidence_is_other_swarm(&pair->evidence, &pair->past.base, BASE_LAST_SWARM);
 }
 
 void pair_read_losses(struct tree_pair *pair, struct shoal *source) {
@@ -83,23 +80,6 @@ void pair_read_losses(struct tree_pair *pair, struct shoal *source) {
     /* A restored swarm has no record of what its backup lacks. A mirror halts instead. */
     loss->is_unrecorded = stamp == 0 && pair->past.holds && !pair->past.is_mirror && was_other_swarm(pair);
     pending_loss_follow(&pair->past, loss->is_unrecorded ? LOSSES_UNRECORDED : stamp);
-}
-
-static void note_event_time(void *ctx, const struct shoal_loss *event) {
-    uint64_t *latest_ms = ctx;
-    *latest_ms = event->repeats > 0 ? UINT64_MAX : MAX(*latest_ms, event->time_ms);
-}
-
-static uint64_t read_last_loss_ms(const struct tree_pair *pair, struct shoal *source) {
-    const struct loss_evidence *loss = &pair->past.loss;
-    uint64_t latest_ms = 0;
-    if (loss->is_unsure || loss->stamp == 0 || loss->is_unrecorded) {
-        return UINT64_MAX;
-    }
-    if (losses_each(source, pair->bucket, SHOAL_LOSS_PENDING, note_event_time, &latest_ms) != CLI_DONE) {
-        return UINT64_MAX;
-    }
-    return latest_ms;
 }
 
 /* A copy within one swarm, or with --at, is the usual way to return to older versions. A run into an empty target
@@ -124,13 +104,15 @@ static void await_end_of_tick(const struct tree_entries *source) {
 static void pair_listed(struct tree_memory *memory, struct transfer *t) {
     struct tree_pair *pair = CONTAINER(memory, struct tree_pair, memory);
     const struct plan_input input = transfer_plan_input(t);
+    struct loss_evidence *loss = &pair->past.loss;
     if (!pair->past.is_mirror && heeds_losses(pair)) {
         pair_read_losses(pair, t->source_side.shoal);
     }
     if (!pair->past.is_mirror) {
         copy_back_mark(t);
     }
-    pair->past.loss.time_ms = read_last_loss_ms(pair, t->source_side.shoal);
+    const bool is_recorded = !loss->is_unsure && loss->stamp != 0 && !loss->is_unrecorded;
+    loss->time_ms = is_recorded ? evidence_last_loss_ms(&pair->evidence, t->source_side.shoal) : UINT64_MAX;
     pair->past.now_ms = sys_boot_ms();
     if (!pair->source->swarm) {
         await_end_of_tick(&t->source);
@@ -177,7 +159,7 @@ static void report_skipped_by_update(const struct transfer *t) {
 
 static void report_last_copies(const struct tree_pair *pair, const struct transfer *t) {
     const bool is_other = pair->past.loss.is_unrecorded;
-    if (pair->past.loss.is_unsure && !pair->is_rolled_back) {
+    if (pair->past.loss.is_unsure && !pair->evidence.is_rolled_back) {
         cli_error("sync: the record of loss for %s is unreadable, so %" PRIu64
                   " of the files in %s will not be deleted or replaced; correct the error above, and retry",
                   t->from, pair->held, t->to);
@@ -203,7 +185,7 @@ static void accept_swarm(struct tree_pair *pair, const struct transfer *t) {
                     " files of %s that it lacks",
                     t->from, t->plan.losses, t->to);
     }
-    base_put(&pair->past.base, BASE_LAST_SWARM, 0, &pair->swarm, sizeof(pair->swarm));
+    base_put(&pair->past.base, BASE_LAST_SWARM, 0, &pair->evidence.swarm, sizeof(pair->evidence.swarm));
 }
 
 /* That is usual after a failover without a fence. */
@@ -295,7 +277,7 @@ void pair_open(struct tree_pair *pair, struct pair_mode mode, struct tree_option
     pair->past.holds = is_guarded && (mode.is_mirror || mode.hold);
     pair->past.has_stamps = mode.is_mirror || !source->swarm || !target->swarm || source->is_file_system;
     pair->warns_of_loss = is_guarded && !pair->past.holds;
-    (void)snprintf(pair->bucket, sizeof(pair->bucket), "%.*s", (int)strcspn(source->root, "/"), source->root);
+    pair->evidence.folder = source->root;
     pair->memory = (struct tree_memory){&pair->past, pair_before_listing, pair_listed, pair_planned, pair_applied};
     options->memory = &pair->memory;
 

@@ -3,8 +3,9 @@
 #ifndef SHOAL_TREE_PAIR_H
 #define SHOAL_TREE_PAIR_H
 
-#include "cli/tree/plan/past.h"
+#include "cli/sync/evidence.h"
 #include "cli/tree/copy/transfer.h"
+#include "cli/tree/plan/past.h"
 
 struct pair_mode {
     bool is_mirror, hold, no_hold;
@@ -15,13 +16,11 @@ struct tree_pair {
     struct tree_past past;
     struct tree_options *options;
     const struct tree *source, *target;
-    char file[PATH_MAX];               /* of the base; empty if there is no state directory */
-    char bucket[SHOAL_BUCKET_MAX + 1]; /* of a stored source */
-    struct shoal_digest swarm;         /* its id, once `has_swarm` */
-    bool has_swarm;
+    char file[PATH_MAX];      /* of the base; empty if there is no state directory */
+    struct evidence evidence; /* of a stored source */
+    bool has_swarm;           /* the evidence has its id */
     bool warns_of_loss;
-    bool is_rolled_back; /* the bookmark has shown that; a mirror resets it */
-    uint64_t held;       /* files, in the last run, because of a pending loss */
+    uint64_t held; /* files, in the last run, because of a pending loss */
 };
 
 /* Gives the options its memory, until pair_close. */

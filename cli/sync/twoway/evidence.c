@@ -1,145 +1,93 @@
-/* Finds out whether the folder still has the history that the base knows. A lost file would otherwise look deleted, and
- * an older version like an edit. */
+/* A two-way sync doubts its base once the folder has another history; see cli/sync/evidence.h. */
 #include <string.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/bucket/losses.h"
-#include "cli/tree/copy/folder.h"
+#include "cli/sync/evidence.h"
 #include "cli/sync/twoway/internal.h"
 #include "crypto/errors.h"
-#include "node/base/codec.h"
 
-#define EVENTS_MAX \
-    (2 * SHOAL_POSITIONS_MAX * (SHOAL_LOSS_BY_YIELD + 1)) /* pending and accepted, for each arc and cause */
-
-struct evidence {
-    struct shoal_digest swarm;
-    struct shoal_bookmark_token bookmark;
-    struct shoal_cursor cursor;
-    uint8_t events[EVENTS_MAX][sizeof(uint64_t)]; /* the ids of the recorded losses, and then zeros */
+/* It is a copy of the rows, because doubt drops those. */
+struct known_history {
+    struct evidence evidence;
+    struct loss_ids losses;
+    bool is_other_swarm;
 };
 
-static struct evidence load(const struct sync_base *base) {
-    struct evidence e = {0};
-    (void)base_get(base, BASE_LAST_SWARM, 0, &e.swarm, sizeof(e.swarm));
-    (void)base_get(base, BASE_BOOKMARK, 0, &e.bookmark, sizeof(e.bookmark));
-    (void)base_get(base, BASE_CURSOR, 0, &e.cursor, sizeof(e.cursor));
-    (void)base_get(base, BASE_LOSS, 0, e.events, sizeof(e.events));
-    return e;
+static struct known_history load(const struct two_way_pass *pass) {
+    const struct sync_base *base = &pass->sync->base;
+    struct known_history h = {.evidence.folder = pass->up.to};
+    (void)base_get(base, BASE_LAST_SWARM, 0, &h.evidence.swarm, sizeof(h.evidence.swarm));
+    (void)base_get(base, BASE_BOOKMARK, 0, &h.evidence.bookmark, sizeof(h.evidence.bookmark));
+    (void)base_get(base, BASE_CURSOR, 0, &h.evidence.cursor, sizeof(h.evidence.cursor));
+    (void)base_get(base, BASE_LOSS, 0, &h.losses, sizeof(h.losses));
+    return h;
 }
 
-static void store(struct sync_base *base, const struct evidence *e) {
-    base_put(base, BASE_LAST_SWARM, 0, &e->swarm, sizeof(e->swarm));
-    base_put(base, BASE_BOOKMARK, 0, &e->bookmark, sizeof(e->bookmark));
-    base_put(base, BASE_CURSOR, 0, &e->cursor, sizeof(e->cursor));
-    base_put(base, BASE_LOSS, 0, e->events, sizeof(e->events));
+static void store(struct sync_base *base, const struct known_history *h) {
+    base_put(base, BASE_LAST_SWARM, 0, &h->evidence.swarm, sizeof(h->evidence.swarm));
+    base_put(base, BASE_BOOKMARK, 0, &h->evidence.bookmark, sizeof(h->evidence.bookmark));
+    base_put(base, BASE_CURSOR, 0, &h->evidence.cursor, sizeof(h->evidence.cursor));
+    base_put(base, BASE_LOSS, 0, &h->losses, sizeof(h->losses));
 }
 
-/* It acts at once, because a later request may fail, and a bookmark reveals a rollback only once. */
-static void doubt(struct two_way_pass *pass, const char *cause) {
+static const char *cause_of_doubt(const struct known_history *h) {
+    if (h->is_other_swarm) {
+        return "the folder is in another swarm than before";
+    }
+    if (h->evidence.is_rolled_back) {
+        return "the swarm has been rolled back";
+    }
+    if (h->evidence.is_replaced) {
+        return "the swarm has been rescued, restored or rolled back";
+    }
+    return h->evidence.has_new_loss ? "the swarm may have lost files" : NULL;
+}
+
+/* A reading that has failed may still have found a cause, and a bookmark reveals a rollback only once. */
+static int conclude(struct two_way_pass *pass, const struct known_history *h, int exit_code) {
     struct two_way *sync = pass->sync;
-    if (base_count(&sync->base, BASE_AGREED) + base_count(&sync->base, BASE_INTENT) == 0) {
-        return;
+    const char *cause = cause_of_doubt(h);
+    if (cause && base_count(&sync->base, BASE_AGREED) + base_count(&sync->base, BASE_INTENT) > 0) {
+        home_doubt(sync, cause);
+        if (pass->hooks.again) {
+            pass->hooks.again(pass->hooks.ctx, "");
+        }
     }
-    home_doubt(sync, cause);
-    if (pass->hooks.again) {
-        pass->hooks.again(pass->hooks.ctx, "");
-    }
-}
-
-static int use_bookmark(struct two_way_pass *pass, int action, struct shoal_bookmark_token *token) {
-    char bucket[SHOAL_BUCKET_MAX + 1];
-    bool is_rolled_back = false;
-    TRY(losses_bookmark(pass->up.target_side.shoal, folder_bucket(pass->up.to, bucket), action, token,
-                        &is_rolled_back));
-    if (is_rolled_back) {
-        doubt(pass, "the swarm has been rolled back");
-    }
+    TRY(exit_code);
+    store(&sync->base, h);
     return CLI_DONE;
 }
 
 /* Two directories that move one bookmark could hide a rollback from each other, so a copy only checks it. */
-static int move_bookmark(struct two_way_pass *pass, struct shoal_bookmark_token *token) {
+static int move_bookmark(struct two_way_pass *pass, struct evidence *e) {
+    struct shoal *shoal = pass->up.target_side.shoal;
     if (pass->sync->params.options->dry_run) {
-        return use_bookmark(pass, SHOAL_BOOKMARK_CHECK, token);
+        return evidence_use_bookmark(e, shoal, SHOAL_BOOKMARK_CHECK);
     }
     if (pass->sync->is_copy) {
-        TRY(use_bookmark(pass, SHOAL_BOOKMARK_CHECK, token));
-        *token = (struct shoal_bookmark_token){0};
+        TRY(evidence_use_bookmark(e, shoal, SHOAL_BOOKMARK_CHECK));
+        e->bookmark = (struct shoal_bookmark_token){0};
     }
-    return use_bookmark(pass, SHOAL_BOOKMARK_MOVE, token);
+    return evidence_use_bookmark(e, shoal, SHOAL_BOOKMARK_MOVE);
 }
 
-static int check_cursor(struct two_way_pass *pass, struct shoal_cursor *cursor) {
-    bool is_replaced = false;
-    const int exit_code = losses_advance_cursor(pass->up.target_side.shoal, pass->up.to, cursor, &is_replaced);
-    if (is_replaced) {
-        doubt(pass, "the swarm has been rescued, restored or rolled back");
-    }
-    return exit_code;
-}
-
-struct event_reading {
-    const struct evidence *known;
-    uint8_t ids[EVENTS_MAX][sizeof(uint64_t)];
-    size_t count;
-    bool has_new;
-};
-
-static bool has_id(const void *ids, const uint8_t *id) {
-    for (size_t i = 0; i < EVENTS_MAX; i++) {
-        if (memcmp((const uint8_t *)ids + i * sizeof(uint64_t), id, sizeof(uint64_t)) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void note_event(void *ctx, const struct shoal_loss *event) {
-    struct event_reading *r = ctx;
-    uint8_t id[sizeof(uint64_t)];
-    put_u64(id, losses_event_id(event));
-    r->has_new |= !has_id(r->known->events, id);
-    if (!has_id(r->ids, id) && r->count < EVENTS_MAX) {
-        memcpy(r->ids[r->count++], id, sizeof(id));
-    }
-}
-
-/* A machine may sleep until a loss has been accepted. An event moves from the first list to the second, so this order
- * misses none. */
-static int read_losses(struct two_way_pass *pass, struct evidence *e) {
-    struct shoal *shoal = pass->up.target_side.shoal;
-    struct event_reading reading = {.known = e};
-    char bucket[SHOAL_BUCKET_MAX + 1];
-    TRY(losses_each(shoal, folder_bucket(pass->up.to, bucket), SHOAL_LOSS_PENDING, note_event, &reading));
-    TRY(losses_each_accepted(shoal, bucket, note_event, &reading, &pass->merge.may_hide_losses));
-    if (reading.has_new) {
-        doubt(pass, "the swarm may have lost files");
-    }
-    memcpy(e->events, reading.ids, sizeof(e->events));
-    return CLI_DONE;
-}
-
-static int check_swarm(struct two_way_pass *pass, struct evidence *e) {
+static int read_history(struct two_way_pass *pass, struct known_history *h) {
     struct shoal *shoal = pass->up.target_side.shoal;
     struct shoal_digest swarm;
     TRY(cli_report_last(shoal_swarm_id(shoal, &swarm)));
-    if (memcmp(&swarm, &e->swarm, sizeof(swarm)) != 0) {
-        doubt(pass, "the folder is in another swarm than before");
-        *e = (struct evidence){.swarm = swarm};
+    if (memcmp(&swarm, &h->evidence.swarm, sizeof(swarm)) != 0) {
+        *h = (struct known_history){.evidence = {.folder = pass->up.to, .swarm = swarm}, .is_other_swarm = true};
     }
-    return CLI_DONE;
+    TRY(move_bookmark(pass, &h->evidence));
+    TRY(evidence_advance_cursor(&h->evidence, shoal));
+    return evidence_compare_losses(&h->evidence, shoal, &h->losses, &pass->merge.may_hide_losses);
 }
 
 /* A rollback between the listing and the bookmark would go unnoticed, but it ends every connection. */
 int evidence_check(struct two_way_pass *pass, uint64_t connections) {
     struct two_way *sync = pass->sync;
-    struct evidence e = load(&sync->base);
-    TRY(check_swarm(pass, &e));
-    TRY(move_bookmark(pass, &e.bookmark));
-    TRY(check_cursor(pass, &e.cursor));
-    TRY(read_losses(pass, &e));
-    store(&sync->base, &e);
+    struct known_history h = load(pass);
+    TRY(conclude(pass, &h, read_history(pass, &h)));
     if (sync->is_copy) {
         home_adopt_copy(sync);
     }
@@ -152,10 +100,9 @@ int evidence_check(struct two_way_pass *pass, uint64_t connections) {
 }
 
 bool evidence_covers_puts(struct two_way_pass *pass, uint64_t connections) {
-    struct evidence e = load(&pass->sync->base);
-    if (move_bookmark(pass, &e.bookmark) != CLI_DONE) {
+    struct known_history h = load(pass);
+    if (conclude(pass, &h, move_bookmark(pass, &h.evidence)) != CLI_DONE) {
         return false;
     }
-    store(&pass->sync->base, &e);
     return shoal_connections(pass->up.target_side.shoal) == connections;
 }

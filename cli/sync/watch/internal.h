@@ -20,7 +20,6 @@ enum source_id_state {
 struct mirror_source_id {
     enum source_id_state state;
     struct shoal_digest id;
-    struct shoal_cursor cursor; /* from after the last listing, so the target has nothing newer */
 };
 
 /* Two periods of PACING_IDLE_MS. An older close needs no proof. */

@@ -234,7 +234,7 @@ void mirror_step(struct mirror *mirror, int interrupt_fd) {
         two_way_rest(mirror->two_way);
     }
     /* A bookmark that has revealed a rollback is stored only with its halt. */
-    if (!mirror->two_way && sys_boot_ms() >= mirror->saved_ms + SAVE_MS && !mirror->pair.is_rolled_back) {
+    if (!mirror->two_way && sys_boot_ms() >= mirror->saved_ms + SAVE_MS && !mirror->pair.evidence.is_rolled_back) {
         mirror->saved_ms = sys_boot_ms();
         (void)pair_save(&mirror->pair);
     }

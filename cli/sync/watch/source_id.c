@@ -7,7 +7,6 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/sync/watch/internal.h"
 #include "cli/term/connect.h"
-#include "cli/bucket/losses.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 
@@ -16,6 +15,7 @@
 int mirror_source_load(struct mirror *mirror, const struct mirror_options *options) {
     const struct sync_base *base = &mirror->pair.past.base;
     struct mirror_source_id *known = &mirror->source_id;
+    struct shoal_cursor *cursor = &mirror->pair.evidence.cursor;
     if (options->has_source_id) {
         known->id = options->source_id;
         known->state = SOURCE_ID_GIVEN;
@@ -31,7 +31,7 @@ int mirror_source_load(struct mirror *mirror, const struct mirror_options *optio
         return CLI_FAILED;
     }
     known->state = SOURCE_ID_SETTLED;
-    (void)base_get(base, BASE_CURSOR, get_u64(known->id.bytes), &known->cursor, sizeof(known->cursor));
+    (void)base_get(base, BASE_CURSOR, get_u64(known->id.bytes), cursor, sizeof(*cursor));
     return CLI_DONE;
 }
 
@@ -64,35 +64,34 @@ static void halt_this_run(struct mirror *mirror, const struct shoal_digest *id) 
 }
 
 /* A pending loss protects files, but an older S3 policy would still reach the target. */
-static bool must_halt(const struct mirror *mirror, bool is_replaced) {
-    if (mirror->pair.is_rolled_back && mirror->source_id.state != SOURCE_ID_GIVEN) {
+static bool must_halt(const struct mirror *mirror) {
+    const struct evidence *e = &mirror->pair.evidence;
+    if (e->is_rolled_back && mirror->source_id.state != SOURCE_ID_GIVEN) {
         return true;
     }
-    return is_replaced && (mirror->pair.past.loss.stamp == 0 || mirror->options->bucket.updates);
+    return e->is_replaced && (mirror->pair.past.loss.stamp == 0 || mirror->options->bucket.updates);
 }
 
-/* The follower takes the changes, with a cursor of its own. */
+/* This cursor is from after the listing, so the target has nothing newer. The follower has a cursor of its own. */
 static int check_cursor(struct mirror *mirror, struct shoal *source) {
     struct mirror_source_id *known = &mirror->source_id;
-    struct shoal_cursor cursor = known->cursor;
-    bool is_replaced = false;
-    const int exit_code = losses_advance_cursor(source, mirror->source->root, &cursor, &is_replaced);
-    if (exit_code != CLI_DONE && !is_replaced) {
+    struct evidence *e = &mirror->pair.evidence;
+    const int exit_code = evidence_advance_cursor(e, source);
+    if (exit_code != CLI_DONE && !e->is_replaced) {
         return exit_code;
     }
     pair_read_losses(&mirror->pair, source);
     if (mirror->pair.past.loss.is_new) {
         mirror_mark(mirror, MARK_TREE, "");
     }
-    if (must_halt(mirror, is_replaced)) {
+    if (must_halt(mirror)) {
         base_put(&mirror->pair.past.base, BASE_HALT, get_u64(known->id.bytes), "", 0);
         (void)pair_save(&mirror->pair); /* `remember` has warned of a file that cannot be written. */
         halt_this_run(mirror, &known->id);
         return CLI_FAILED;
     }
-    mirror->pair.is_rolled_back = false;
-    known->cursor = cursor;
-    base_put(&mirror->pair.past.base, BASE_CURSOR, get_u64(known->id.bytes), &known->cursor, sizeof(known->cursor));
+    e->is_rolled_back = e->is_replaced = false;
+    base_put(&mirror->pair.past.base, BASE_CURSOR, get_u64(known->id.bytes), &e->cursor, sizeof(e->cursor));
     return exit_code;
 }
 
