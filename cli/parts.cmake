@@ -106,13 +106,13 @@ macro(shoal_part name title)
 endmacro()
 
 if(on_linux)
-  list(FILTER cli_sources EXCLUDE REGEX "/cli/(absent/linux|sync/watch/follow_events)\\.c$")
+  list(FILTER cli_sources EXCLUDE REGEX "/cli/(cmd/absent/linux|sync/watch/follow_events)\\.c$")
 else()
   set(needs_linux "this command needs Linux; see macos-windows.md in the manual")
   set(linux_commands serve setup lock semaphore elect barrier queue service reclaim rescue import)
   shoal_refuse("${needs_linux}" ${linux_commands})
   list(JOIN linux_commands "|" names)
-  file(GLOB linux_sources cli/proc/*.c cli/serve/*.c cli/jobs/*.c cli/daemon/setup*.c cli/daemon/import*.c
+  file(GLOB linux_sources cli/proc/*.c cli/cmd/serve/*.c cli/jobs/*.c cli/daemon/setup*.c cli/daemon/import*.c
        cli/recovery/rescue*.c cli/recovery/reclaim/*.c cli/coord/lock_*.c cli/coord/health_check.c cli/coord/registration.c
        cli/coord/service_record.c cli/sync/watch/follow_directory.c cli/tree/disk/piped_input.c)
   # The dashboard shows jobs, and put takes a fence.
@@ -128,11 +128,11 @@ set(s3_sources gateways/http/*.c gateways/stop/*.c gateways/s3/*.c gateways/s3/*
 shoal_part(MOUNT "the mount" LINUX_ONLY COMMANDS mount NEEDS FUSE SOURCES gateways/mount/*.c)
 shoal_part(JOBS "jobs" LINUX_ONLY COMMANDS run job agent SOURCES jobs/*.c)
 shoal_part(S3 "the S3 gateway" COMMANDS s3 key sse_key notifications serve NEEDS ${s3_needs}
-           SOURCES ${s3_sources} serve/*.c)
+           SOURCES ${s3_sources} cmd/serve/*.c)
 shoal_part(WEB "the dashboard" COMMANDS web share NEEDS ${s3_needs} ARCHIVE CHART_JS
            SOURCES gateways/web/*.c ${s3_sources} jobs/*.c)
 shoal_part(ETCD "the etcd gateway" LINUX_ONLY COMMANDS etcd NEEDS ${http_needs} NGHTTP2 PROTOBUF_C PROTOC_C
-           SOURCES gateways/etcd/*.c gateways/grpc/*.c gateways/http/*.c gateways/stop/*.c)
+           SOURCES gateways/etcd/*.c gateways/etcd/grpc/*.c gateways/http/*.c gateways/stop/*.c)
 shoal_part(DNS "the DNS gateway" LINUX_ONLY COMMANDS dns NEEDS ${http_needs} LDNS SOURCES gateways/dns/*.c gateways/http/*.c)
 if("S3" IN_LIST present_parts)
   set(SHOAL_WITH_HTTP ON) # for `shoal serve check`
@@ -147,11 +147,11 @@ list(REMOVE_ITEM optional_sources ${wanted_sources} ${key_sources})
 list(REMOVE_ITEM cli_sources ${optional_sources})
 
 if("HTTP" IN_LIST present_parts)
-  list(FILTER cli_sources EXCLUDE REGEX "/cli/absent/http\\.c$")
+  list(FILTER cli_sources EXCLUDE REGEX "/cli/cmd/absent/http\\.c$")
 else()
   list(FILTER cli_sources EXCLUDE REGEX "/cli/gateways/http/metrics_server\\.c$")
 endif()
 if(absent_parts)
-  configure_file(cli/absent/parts.c.in generated/absent_parts.c @ONLY)
+  configure_file(cli/cmd/absent/parts.c.in generated/absent_parts.c @ONLY)
   list(APPEND cli_sources ${CMAKE_BINARY_DIR}/generated/absent_parts.c)
 endif()

@@ -3,13 +3,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/absent/absent.h"
+#include "cli/cmd/absent/absent.h"
 #include "cli/gateways/s3/objects/master_keys.h"
 #include "cli/gateways/stop/last_node.h"
-#include "cli/serve/children.h"
-#include "cli/serve/declared.h"
-#include "cli/serve/probes.h"
-#include "cli/serve/settings.h"
+#include "cli/cmd/serve/children.h"
+#include "cli/cmd/serve/declared.h"
+#include "cli/cmd/serve/probes.h"
+#include "cli/cmd/serve/settings.h"
 #include "cli/term/run.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"

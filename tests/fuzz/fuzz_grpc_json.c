@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/gateways/etcd/etcd.pb-c.h"
-#include "cli/gateways/grpc/codec.h"
+#include "cli/gateways/etcd/grpc/codec.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

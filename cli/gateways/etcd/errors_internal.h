@@ -3,7 +3,7 @@
 #ifndef SHOAL_ETCD_ERRORS_H
 #define SHOAL_ETCD_ERRORS_H
 
-#include "cli/gateways/grpc/server.h"
+#include "cli/gateways/etcd/grpc/server.h"
 
 #define ETCD_ERRORS(X)                                                                                                 \
     X(EMPTY_KEY, INVALID_ARGUMENT, "etcdserver: key is not provided")                                                  \

@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "cli/bench/histogram.h"
+#include "cli/cmd/bench/histogram.h"
 #include "tests/unit/test.h"
 
 static struct histogram *fresh(void) {

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "cli/gateways/etcd/etcd.pb-c.h"
-#include "cli/gateways/grpc/internal.h"
+#include "cli/gateways/etcd/grpc/internal.h"
 #include "crypto/count_of.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"

@@ -1,0 +1,216 @@
+/* Creates the access keys and the buckets that the settings of 'shoal serve' declare. */
+#include "cli/cmd/serve/declared.h"
+
+#include <string.h>
+
+#include "cli/bucket/review.h"
+#include "cli/gateways/s3/buckets/bucket.h"
+#include "cli/cmd/serve/key_list_internal.h"
+#include "cli/term/connect.h"
+#include "cli/term/member_args.h"
+#include "crypto/digest.h"
+#include "crypto/errors.h"
+
+/* Rows of S3_CONFIG_SPACE, with a key's grants as their value. An access key has no spaces. */
+#define APPLIED_ROW_FORMAT "declared/%s applied/%s" /* an access key, and the digest of grants that it has had */
+#define NODE_ROW_FORMAT "declared/%s node/%" PRIu32 /* an access key, and the node that last started with them */
+
+enum row_state { ROW_MISSING, ROW_SAME, ROW_DIFFERENT };
+
+int serve_declared_check(struct serve_declared *d) {
+    struct serve_settings *settings = d->settings;
+    const char *problem = NULL;
+    if (settings->access_key) {
+        problem = s3_key_import_problem(settings->access_key, settings->secret_key);
+    }
+    const char *list = settings->buckets ? settings->buckets : "";
+    if (problem) {
+        return cli_refuse(d->args, "serve: %s", problem);
+    }
+    if (settings->keys) {
+        problem = serve_key_list_parse(&settings->arena, settings->keys, settings->access_key, &d->keys);
+    }
+    if (problem) {
+        return cli_refuse(d->args, "serve: SHOAL_KEYS%s: %s", settings->keys_file ? "_FILE" : "", problem);
+    }
+
+    if (settings->access_key && s3_key_secret_is_padded(settings->secret_key)) {
+        cli_warning_for("serve", S3_PADDED_SECRET "; if that is a mistake, remove it and restart");
+    }
+    for (const char *name = serve_next_item(&settings->arena, &list); name;
+         name = serve_next_item(&settings->arena, &list)) {
+        if (!s3_bucket_name_is_valid(name)) {
+            return cli_refuse(d->args,
+                              "serve: '%s' is not a bucket name; use 3 to 63 lowercase letters, digits, dots and "
+                              "hyphens, with a letter or a digit at both ends",
+                              name);
+        }
+    }
+    return CLI_END;
+}
+
+/* A new secret replaces the stored one: an operator who changes it expects the old one to stop working for good. */
+static int declare_key(struct shoal *shoal, struct s3_key_import import, struct s3_key_imported *out) {
+    import.creator = S3_KEY_DECLARER;
+    import.replaces = import.once = true;
+    const int rc = s3_key_import(shoal, &import, out);
+    if (rc != 0) {
+        cli_error("serve: cannot create the key %s: %s", import.access_key, out->why);
+    } else if (out->retired) {
+        cli_warning_for("serve",
+                        "ignoring the declared key %s, whose secret was replaced or removed; "
+                        "delete it from the settings, or declare the current secret or a new one",
+                        import.access_key);
+    } else if (out->keeps_other_rules) {
+        cli_warning_for("serve",
+                        "the key %s has other rules than the declared ones, which seem outdated; "
+                        "to apply them, declare a new secret",
+                        import.access_key);
+    }
+    return rc == SHOAL_ERR_PRECONDITION ? CLI_FAILED : cli_exit_of(rc);
+}
+
+static int compare_row(struct shoal *shoal, const char *name, const char *value, enum row_state *out) {
+    const struct shoal_key *row;
+    struct shoal_op *op = shoal_kv_get(shoal, S3_CONFIG_SPACE, name, NULL);
+    const int rc = shoal_key_next(op, &row);
+    *out = ROW_MISSING;
+    if (rc == 0) {
+        *out = strcmp(row->value, value) == 0 ? ROW_SAME : ROW_DIFFERENT;
+    }
+    const int exit_code = cli_report(op, rc == SHOAL_ERR_NOT_FOUND ? 0 : rc);
+    shoal_op_free(op);
+    return exit_code;
+}
+
+/* A node that joins a full swarm must still start. */
+static int update_row(struct shoal *shoal, const char *name, const char *value, enum row_state state) {
+    if (state == ROW_SAME) {
+        return CLI_DONE;
+    }
+    const int rc = shoal_finish(shoal_kv_put(shoal, S3_CONFIG_SPACE, name, value, strlen(value), NULL));
+    return cli_report_last(rc == SHOAL_ERR_NO_SPACE ? 0 : rc);
+}
+
+/* Grants apply if they are new to the swarm, or differ from those of this node's last start. Outdated settings thus
+ * change nothing, but an operator can return to earlier grants. */
+static int declare_granted_key(struct shoal *shoal, struct http_arena *arena, uint32_t node,
+                               const struct serve_key *key, struct s3_key_imported *out) {
+    const char *grants = key->grants.text;
+    char digits[HEX_SIZE(DIGEST_SIZE)];
+    struct digest digest;
+    digest_of(grants, strlen(grants), &digest);
+    hex_encode(digest.bytes, DIGEST_SIZE, digits);
+    const char *applied_row = http_arena_printf(arena, APPLIED_ROW_FORMAT, key->access_key, digits);
+    const char *node_row = http_arena_printf(arena, NODE_ROW_FORMAT, key->access_key, node);
+
+    enum row_state in_swarm, on_node;
+    TRY(compare_row(shoal, applied_row, grants, &in_swarm));
+    TRY(compare_row(shoal, node_row, grants, &on_node));
+    const struct s3_key_import import = {.access_key = key->access_key,
+                                         .secret_key = key->secret_key,
+                                         .grants = &key->grants,
+                                         .regrants = in_swarm == ROW_MISSING || on_node == ROW_DIFFERENT};
+    TRY(declare_key(shoal, import, out));
+    if (out->retired) {
+        return CLI_DONE;
+    }
+    if (out->created && (in_swarm != ROW_MISSING || on_node != ROW_MISSING)) {
+        cli_warning_for(
+            "serve",
+            "the removed key %s is back, because it is declared with a new secret; if it was revoked, delete "
+            "it from the settings, and run 'shoal key rm' again",
+            key->access_key);
+    }
+    TRY(update_row(shoal, applied_row, grants, in_swarm));
+    return update_row(shoal, node_row, grants, on_node);
+}
+
+/* Most starts only read, so they also succeed on a full disk. */
+static int declare_bucket(struct shoal *shoal, const char *name, const char *owner) {
+    const struct shoal_bucket *bucket;
+    struct shoal_op *head = shoal_bucket_head(shoal, name);
+    int rc = shoal_bucket_next(head, &bucket);
+    if (rc != SHOAL_ERR_NO_BUCKET) {
+        const int exit_code = cli_report(head, rc);
+        shoal_op_free(head);
+        return exit_code;
+    }
+    shoal_op_free(head);
+    rc = shoal_finish(
+        shoal_bucket_create(shoal, name, SHOAL_OPTIONS(shoal_bucket_options, .owner = owner, .adopt = true)));
+    return cli_report_last(rc == SHOAL_ERR_EXISTS ? 0 : rc);
+}
+
+static int find_own_number(struct shoal *shoal, const struct cli_args *args, uint32_t *out) {
+    struct member_reading reading = {0};
+    const int exit_code = member_read(args, shoal, &(const struct cli_member){0}, &reading);
+    *out = exit_code == CLI_DONE ? reading.node->number : 0;
+    shoal_op_free(reading.op);
+    return exit_code;
+}
+
+/* A key that was once the main one owns the buckets of that time. */
+static void warn_of_owned_buckets(struct shoal *shoal, const char *name) {
+    const struct shoal_bucket *bucket;
+    struct shoal_op *op = shoal_bucket_list(shoal, NULL);
+    while (shoal_bucket_next(op, &bucket) == 0) {
+        if (bucket->record.owner && strcmp(bucket->record.owner, name) == 0) {
+            cli_warning_for("serve",
+                            "the key %s owns the bucket %s, and keeps all rights there; "
+                            "limit them with 'shoal key deny'",
+                            name, bucket->name);
+        }
+    }
+    shoal_op_free(op);
+}
+
+/* An application does not own its buckets, because an owner's rights would outlast its grants. */
+static int declare_applications(struct shoal *shoal, const struct serve_declared *d, const char *owner) {
+    uint32_t node;
+    TRY(find_own_number(shoal, d->args, &node));
+    for (const struct serve_key *key = d->keys; key; key = key->next) {
+        struct s3_key_imported imported;
+        TRY(declare_granted_key(shoal, &d->settings->arena, node, key, &imported));
+        if (imported.changed) {
+            warn_of_owned_buckets(shoal, imported.name);
+        }
+        for (size_t i = 0; !imported.retired && i < key->grants.count; i++) {
+            const char *bucket = key->grants.items[i].bucket;
+            if (strcmp(bucket, S3_ALL_BUCKETS) != 0) {
+                TRY(declare_bucket(shoal, bucket, owner));
+            }
+        }
+    }
+    return CLI_DONE;
+}
+
+static int declare_all(struct shoal *shoal, const struct serve_declared *d) {
+    struct serve_settings *settings = d->settings;
+    struct s3_key_imported key = {0};
+    const char *list = settings->buckets ? settings->buckets : "";
+    if (settings->access_key || d->keys) {
+        TRY(access_review_detect_loss(shoal));
+    }
+    if (settings->access_key) {
+        const struct s3_key_import import = {
+            .access_key = settings->access_key, .secret_key = settings->secret_key, .rights = S3_RIGHTS_ALL};
+        TRY(declare_key(shoal, import, &key));
+    }
+    for (const char *name = serve_next_item(&settings->arena, &list); name;
+         name = serve_next_item(&settings->arena, &list)) {
+        TRY(declare_bucket(shoal, name, key.name));
+    }
+    if (d->keys) {
+        TRY(declare_applications(shoal, d, key.name));
+    }
+    return CLI_DONE;
+}
+
+int serve_declared_apply(const struct serve_declared *d) {
+    struct shoal *shoal;
+    TRY(cli_connect(d->args, NULL, -1, &shoal));
+    const int exit_code = declare_all(shoal, d);
+    shoal_close(shoal);
+    return exit_code;
+}
