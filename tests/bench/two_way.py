@@ -1,12 +1,14 @@
 """Keeps two directories equal with 'shoal sync --two-way --watch', Syncthing and Unison, and prints the costs as tables.
 
-The peers come from Debian: apt-get install syncthing unison. The case 'scale' compares Shoal's costs in a small and a large tree.
+The peers and the tools come from Debian: apt-get install syncthing unison iproute2 strace.
+The case 'scale' compares Shoal's costs in a small and a large tree. Unison has only the rows of 'changes'.
 Everything runs in a network namespace of its own, and on tmpfs. $SHOAL is the program.
 """
 
 import argparse
 import contextlib
 import os
+import re
 import signal
 import statistics
 import subprocess
@@ -25,6 +27,12 @@ AFTERMATH_S = 2  # The passes that follow a change belong to its cost.
 CONFLICT_S = 15
 TIMEOUT_S = 900
 MIB = 1 << 20
+PHOTO_BYTES = 4_000_000
+IMPORTED_PHOTOS = 25
+RENAMED_PHOTOS = 15  # 57 MiB
+LINK_BYTES_PER_S = 2 * MIB
+FEW_FILES = 1000
+FLUSH_CALLS = "fsync,fdatasync,syncfs,sync,msync"
 
 SYNCTHING_CONFIG = """<configuration version="36">
 <folder id="bench" path="{path}" fsWatcherEnabled="true" fsWatcherDelayS="1" rescanIntervalS="3600">
@@ -55,6 +63,7 @@ class Pair:
         self.roots = [home / "files" for home in self.homes]
         self.clients: list[subprocess.Popen] = []
         self.nodes: list[subprocess.Popen] = []
+        self.traces_flushes = False
         for root in self.roots:
             root.mkdir(parents=True)
 
@@ -69,6 +78,11 @@ class Pair:
     def start(self, name: str, side: int, *command: object) -> subprocess.Popen:
         with (self.scratch / f"{name}.log").open("w") as log:
             return subprocess.Popen(list(map(str, command)), env=self.environment(side), stdout=log, stderr=log)
+
+    def start_client(self, name: str, side: int, *command: object) -> None:
+        # With -D, the client stays a child of this process, and the tracer ends with it.
+        tracer = ["strace", "-D", "-f", "--seccomp-bpf", "-e", f"trace={FLUSH_CALLS}", "-o", self.scratch / f"flushes{side}.log"]
+        self.clients.append(self.start(f"{name}{side}", side, *(tracer if self.traces_flushes else []), *command))
 
     def log(self, name: str) -> str:
         return (self.scratch / f"{name}.log").read_text()
@@ -125,7 +139,7 @@ def new_pair() -> Iterator[Pair]:
 def start_node(pair: Pair) -> None:
     data = pair.scratch / "node"
     pair.run(0, SHOAL, "init", "-d", data)
-    pair.nodes.append(pair.start("node", 0, SHOAL, "node", "-d", data, "--listen", "127.0.0.1:0"))
+    pair.nodes.append(pair.start("node", 0, SHOAL, "node", "-d", data, "--listen", "127.0.0.1:22001"))
     pair.wait(lambda: "ready:" in pair.log("node"))
     pair.run(0, SHOAL, "bucket", "create", "-d", data, "docs", "keep=30d")
     for side in (0, 1):
@@ -133,7 +147,14 @@ def start_node(pair: Pair) -> None:
 
 
 def start_watcher(pair: Pair, side: int) -> None:
-    pair.clients.append(pair.start(f"watcher{side}", side, SHOAL, "sync", "--two-way", "--watch", pair.roots[side], "docs/family/"))
+    pair.start_client("watcher", side, SHOAL, "sync", "--two-way", "--watch", pair.roots[side], "docs/family/")
+
+
+def scan_with_shoal(pair: Pair) -> None:
+    """Starts the watchers in turn, so that each lists all files."""
+    for side in (0, 1):
+        start_watcher(pair, side)
+        pair.wait(lambda side=side: "whole tree" in pair.log(f"watcher{side}"), 0.5)
 
 
 def start_shoal(pair: Pair) -> None:
@@ -142,14 +163,25 @@ def start_shoal(pair: Pair) -> None:
     start_watcher(pair, 1)
 
 
-def start_syncthing(pair: Pair) -> None:
+def configure_syncthing(pair: Pair) -> None:
     ids = []
     for side, home in enumerate(pair.homes):
         pair.run(side, "syncthing", "generate", "--home", home, "--no-default-folder", "--skip-port-probing")
         ids.append(pair.run(side, "syncthing", "serve", "--home", home, "--device-id"))
     for side, home in enumerate(pair.homes):
         (home / "config.xml").write_text(SYNCTHING_CONFIG.format(path=pair.roots[side], ids=ids, port=22000 + side))
-        pair.clients.append(pair.start(f"syncthing{side}", side, "syncthing", "serve", "--home", home, "--no-browser", "--no-restart"))
+
+
+def scan_with_syncthing(pair: Pair) -> None:
+    for side, home in enumerate(pair.homes):
+        pair.start_client("syncthing", side, "syncthing", "serve", "--home", home, "--no-browser", "--no-restart")
+    for sign in ("Completed initial scan", "Established secure connection"):
+        pair.wait(lambda sign=sign: sign in pair.log("syncthing0") and sign in pair.log("syncthing1"), 0.5)
+
+
+def start_syncthing(pair: Pair) -> None:
+    configure_syncthing(pair)
+    scan_with_syncthing(pair)
 
 
 def start_unison(pair: Pair) -> None:
@@ -161,6 +193,9 @@ def start_unison(pair: Pair) -> None:
 
 
 SYSTEMS = {"shoal": start_shoal, "syncthing": start_syncthing, "unison": start_unison}
+# These can also start their clients a second time.
+PREPARATIONS = {"shoal": start_node, "syncthing": configure_syncthing}
+SCANS = {"shoal": scan_with_shoal, "syncthing": scan_with_syncthing}
 
 
 def write_files(pair: Pair, paths: list[str], size: int) -> list[str]:
@@ -238,7 +273,7 @@ def try_conflict(pair: Pair, path: str) -> str:
     return "keeps both" if len(kept[0]) == len(edits) else "overwrites"
 
 
-def run_system(name: str, idle_s: int) -> Figures:
+def run_changes(name: str, args: argparse.Namespace) -> Figures:
     with new_pair() as pair:
         documents = write_files(pair, document_paths(FILES), 4096)
         photos = write_files(pair, [f"photos/album/{i}.jpg" for i in range(20)], 900_000)
@@ -254,21 +289,128 @@ def run_system(name: str, idle_s: int) -> Figures:
             "3 bytes in 32 MiB, kB": measure(pair, lambda: overwrite(pair.roots[0] / video[0], 3, 20_000_000), video, 0.5)["kB"],
             "Rename 32 MiB, kB": measure_rename(pair, "large/video", "large/film", video),
             "Rename 20 photos, kB": measure_rename(pair, "photos/album", "photos/trip", photos),
-            **measure_idle(pair, idle_s),
+            **measure_idle(pair, args.idle),
             "First edit after that, kB": measure_each(pair, overwrite, documents[:1])["kB"],
             "First copy, CPU s": first_s,
             "Conflict": try_conflict(pair, documents[-1]),
         }
 
 
-def pass_whole_trees(pair: Pair) -> float:
-    """Starts the watchers in turn, so that each lists all files. Returns their peak memory."""
-    for side in (0, 1):
-        start_watcher(pair, side)
-        pair.wait(lambda side=side: "whole tree" in pair.log(f"watcher{side}"), 0.5)
+def await_rest(pair: Pair) -> None:
     time.sleep(AFTERMATH_S)
     meter.settle(pair.pids())
+
+
+def copy_first(pair: Pair, name: str, paths: list[str]) -> None:
+    PREPARATIONS[name](pair)
+    SCANS[name](pair)
+    pair.await_paths(paths, 0.5)
+    await_rest(pair)
+
+
+def measure_scan(pair: Pair, name: str) -> float:
+    """Starts the clients, and returns their peak memory."""
+    SCANS[name](pair)
+    await_rest(pair)
     return memory_mib(pair, "VmHWM")
+
+
+@contextlib.contextmanager
+def slow_link() -> Iterator[None]:
+    """Each direction has its own rate, and a queue of 100 ms. The node has the port of the second Syncthing."""
+    commands = ["qdisc add dev lo root handle 1: htb default 2"]
+    for direction in (1, 2):
+        commands.append(f"class add dev lo parent 1: classid 1:{direction} htb rate {LINK_BYTES_PER_S}bps quantum 1514")
+        commands.append(f"qdisc add dev lo parent 1:{direction} bfifo limit {LINK_BYTES_PER_S // 10}")
+    commands += [f"filter add dev lo parent 1: protocol ip u32 match ip {port} 0xffff flowid 1:1" for port in ("dport 22001", "sport 22000")]
+    mtu = subprocess.check_output(["ip", "link", "show", "lo"], text=True).split()[4]
+    subprocess.run(["ip", "link", "set", "lo", "mtu", "1500"], check=True)
+    subprocess.run(["tc", "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["tc", "qdisc", "del", "dev", "lo", "root"], check=True)
+        subprocess.run(["ip", "link", "set", "lo", "mtu", mtu], check=True)
+
+
+def time_crossing_edits(pair: Pair, paths: list[str]) -> list[float]:
+    """Each machine edits one of the two files. Returns the delays of their arrivals."""
+    began = time.monotonic()
+    delays_s: dict[str, float] = {}
+    for root, path in zip(pair.roots, paths, strict=True):
+        overwrite(root / path, 80)
+
+    def is_done() -> bool:
+        for path in paths:
+            if path not in delays_s and pair.has_arrived(path):
+                delays_s[path] = time.monotonic() - began
+        return len(delays_s) == len(paths)
+
+    pair.wait(is_done)
+    return [delays_s[path] for path in paths]
+
+
+def run_import(name: str, _: argparse.Namespace) -> Figures:
+    """Both machines edit documents until the photos of the first have arrived."""
+    with slow_link(), new_pair() as pair:
+        documents = write_files(pair, document_paths(100), 4096)
+        copy_first(pair, name, documents)
+        began = time.monotonic()
+        photos = write_files(pair, [f"photos/{i}.jpg" for i in range(IMPORTED_PHOTOS)], PHOTO_BYTES)
+        delays_s = []
+        time.sleep(AFTERMATH_S)
+        while not all((pair.roots[1] / photo).exists() for photo in photos):
+            delays_s.append(time_crossing_edits(pair, documents[:2]))
+            time.sleep(AFTERMATH_S)
+        pair.await_paths(photos)
+        figures: Figures = {"Import of 100 MB at 2 MiB/s, s": time.monotonic() - began}
+        for direction, delays in zip(("from", "to"), zip(*delays_s, strict=True), strict=True):
+            figures[f"Edit {direction} the importer, median s"] = statistics.median(delays)
+            figures[f"Edit {direction} the importer, slowest s"] = max(delays)
+        return figures
+
+
+def run_rename(name: str, _: argparse.Namespace) -> Figures:
+    """The figures are those of the machine that follows the rename."""
+    with new_pair() as pair:
+        photos = write_files(pair, [f"photos/album/{i}.jpg" for i in range(RENAMED_PHOTOS)], PHOTO_BYTES)
+        copy_first(pair, name, photos)
+        disk_bytes = meter.disk_bytes(pair.homes[1])
+        with meter.measure([pair.clients[1].pid]) as cost:
+            measure_rename(pair, "photos/album", "photos/trip", photos)
+        return {
+            "Rename 57 MiB, further MiB on disk": (meter.disk_bytes(pair.homes[1]) - disk_bytes) / MIB,
+            "Rename 57 MiB, MiB written": cost.written_bytes / MIB,
+        }
+
+
+def measure_unchanged(name: str, count: int) -> tuple[float, float]:
+    """Returns the peak memory of a client that starts and finds no change, and its memory afterwards."""
+    with new_pair() as pair:
+        copy_first(pair, name, write_files(pair, document_paths(count), 16))
+        stop(pair.clients)
+        return measure_scan(pair, name), memory_mib(pair, "VmRSS")
+
+
+def run_memory(name: str, args: argparse.Namespace) -> Figures:
+    few_peak_mib, few_idle_mib = measure_unchanged(name, FEW_FILES)
+    peak_mib, idle_mib = measure_unchanged(name, args.memory_files)
+    return {
+        f"Idle client with {FEW_FILES:,} files, MiB": few_idle_mib,
+        f"Idle client with {args.memory_files:,} files, MiB": idle_mib,
+        "Peak of an unchanged run, kB for each file": (peak_mib - few_peak_mib) * MIB / 1000 / (args.memory_files - FEW_FILES),
+    }
+
+
+def run_flushes(name: str, _: argparse.Namespace) -> Figures:
+    with new_pair() as pair:
+        pair.traces_flushes = True
+        copy_first(pair, name, write_files(pair, document_paths(FEW_FILES), 4096))
+        counts = [len(re.findall(r"^\d+ +\w+\(", pair.log(f"flushes{side}"), re.MULTILINE)) for side in (0, 1)]
+        return {f"Flushes to send {FEW_FILES:,} files": counts[0], f"Flushes to fetch {FEW_FILES:,} files": counts[1]}
+
+
+ROWS = {"changes": run_changes, "import": run_import, "rename": run_rename, "memory": run_memory, "flushes": run_flushes}
 
 
 def run_scale(count: int) -> Figures:
@@ -276,14 +418,14 @@ def run_scale(count: int) -> Figures:
         documents = write_files(pair, document_paths(count), 16) + write_files(pair, ["large/video"], 32 * MIB)
         documents += write_files(pair, [f"photos/{i}.jpg" for i in range(50)], 4 * MIB)
         start_node(pair)
-        figures: Figures = {"Peak of the first copy, MiB": pass_whole_trees(pair)}
+        figures: Figures = {"Peak of the first copy, MiB": measure_scan(pair, "shoal")}
         pair.await_paths(documents)
         for name, change in (("Edit", overwrite), ("Deletion", Path.unlink)):
             cost = measure_each(pair, change, documents[:CHANGES])
             figures |= {f"{name}, {unit}": value for unit, value in cost.items()}
         figures["Idle watcher, MiB"] = memory_mib(pair, "VmRSS")
         stop(pair.clients)
-        return figures | {"Peak after a restart, MiB": pass_whole_trees(pair)}
+        return figures | {"Peak after a restart, MiB": measure_scan(pair, "shoal")}
 
 
 def summarize(values: list) -> str:
@@ -305,23 +447,29 @@ def print_table(columns: dict[str, list[Figures]]) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--cases", default=",".join([*SYSTEMS, "scale"]), help="default: %(default)s")
+    parser.add_argument("--rows", default=",".join(ROWS), help="default: %(default)s")
     parser.add_argument("--rounds", type=int, default=3, help="of each system; default: %(default)s")
     parser.add_argument("--idle", type=int, default=60, help="seconds; default: %(default)s")
     parser.add_argument("--files", type=int, default=200_000, help="of the large tree; default: %(default)s")
+    parser.add_argument("--memory-files", type=int, default=50_000, help="for the rows of 'memory'; default: %(default)s")
     args = parser.parse_args()
+    cases = args.cases.split(",")
+    if unknown := set(cases) - {*SYSTEMS, "scale"} | set(args.rows.split(",")) - set(ROWS):
+        parser.error(f"unknown case or rows: {', '.join(sorted(unknown))}")
     if "SHOAL_BENCH_ISOLATED" not in os.environ:
         os.environ["SHOAL_BENCH_ISOLATED"] = "1"
         os.execvp("unshare", ["unshare", "--map-root-user", "--net", sys.executable, "-B", *sys.argv])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
-    cases = args.cases.split(",")
-    columns: dict[str, list[Figures]] = {name: [] for name in cases if name != "scale"}
-    for _ in range(args.rounds):
-        for name, rounds in columns.items():
-            rounds.append(run_system(name, args.idle))
-            print(name, rounds[-1], file=sys.stderr)
-    print_table(columns)
+    for rows in args.rows.split(","):
+        systems = SYSTEMS if rows == "changes" else SCANS
+        columns: dict[str, list[Figures]] = {name: [] for name in cases if name in systems}
+        for _ in range(args.rounds):
+            for name, rounds in columns.items():
+                rounds.append(ROWS[rows](name, args))
+                print(name, rounds[-1], file=sys.stderr)
+        print_table(columns)
     if "scale" in cases:
         print_table({f"{count:,} files": [run_scale(count)] for count in (FILES, args.files)})
 
