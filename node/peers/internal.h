@@ -194,7 +194,9 @@ struct peer {
         bool direct_works;         /* the last attempt to dial it succeeded */
         uint64_t failing_since_ms; /* since when the peer has been running without a direct session, or 0 */
         uint32_t relay_failures;   /* consecutive failed circuits to the peer */
-        uint32_t bulk_failures;    /* consecutive direct dials of the bulk lane that found no route */
+        uint32_t bulk_failures;    /* consecutive failures of the bulk lane on the path of the control lane */
+        uint32_t left_relay;       /* the last relay that was left as faulty, or 0 */
+        uint64_t next_leave_ms;    /* the earliest time to leave another */
         uint32_t logged_relay;
         struct link *probe; /* the probe in progress, or NULL */
         char probe_addr[MEMBER_ADDR_SIZE];

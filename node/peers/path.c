@@ -16,6 +16,7 @@
 #define PROBE_PAUSE_MIN_MS 1000
 #define PROBE_PAUSE_MAX_MS 30000
 #define BULK_FAILURES_MAX 3
+#define LEAVE_PAUSE_MS 30000 /* All relays may be at their limit, or the peer itself may have the fault (I14). */
 
 static bool is_open(const struct link *link, enum peers_path path) {
     return link && link->state == LINK_OPEN && link->path == path;
@@ -56,13 +57,16 @@ static bool can_relay(const struct peer *relay, const struct peer *to) {
     return peers_lost_writes(to->peers, relay->node);
 }
 
+static bool may_lose_data(const struct peer *relay, const struct peer *to) {
+    return relay->node == to->path.left_relay || peers_link_is_in_doubt(to->peers, relay->node);
+}
+
 /* These relays come after all others: one behind NAT serves only its own network, and a refused one responds slowly.
  * Only an observer is sure to have a session with a peer that can be dialled. */
 static bool is_last_resort(const struct peer *relay, const struct peer *to) {
     bool may_be_distant = peers_has_feature(to->peers, FEATURE_NEIGHBOURS) && !address_behind_nat(to) &&
                           !observers_include(to->peers, relay->node);
-    return address_behind_nat(relay) || !relay->alive || may_be_distant ||
-           peers_link_is_in_doubt(to->peers, relay->node);
+    return address_behind_nat(relay) || !relay->alive || may_be_distant || may_lose_data(relay, to);
 }
 
 static uint32_t count_relays(const struct peer *to, bool last_resort) {
@@ -117,6 +121,45 @@ static bool relay_has_failed(const struct peer *peer) {
         return false;
     }
     return !peers_alive(peer->peers, peer->node) && relay_count(peer) > 0;
+}
+
+static bool has_other_relay(const struct peer *to, uint32_t current) {
+    for (const struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
+        if (relay->node != current && can_relay(relay, to)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A circuit that was opened in spite of the finding had no better relay. */
+static bool relay_link_has_broken(const struct link *control, uint64_t now) {
+    const uint64_t broken_ms = peers_link_broken_ms(control->peers, control->relay);
+    return broken_ms > 0 && control->opened_ms + broken_ms < now;
+}
+
+/* A circuit has the faults of both links of its relay, and pings may pass a link that bulk data does not. Echoes would
+ * then blame the ends of the circuit, and a node that works would go out (I26). */
+static void leave_faulty_relay(struct peer *peer, uint64_t now) {
+    struct peer_path *path = &peer->path;
+    struct link *control = peer->out[LANE_CONTROL];
+    if (!is_open(control, PATH_RELAYED)) {
+        return;
+    }
+    if (path->bulk_failures < BULK_FAILURES_MAX && !relay_link_has_broken(control, now)) {
+        return;
+    }
+    path->bulk_failures = 0;
+    if (now < path->next_leave_ms) {
+        return;
+    }
+    if (!peers_alive(peer->peers, peer->node) || !has_other_relay(peer, control->relay)) {
+        return;
+    }
+
+    path->left_relay = control->relay;
+    path->next_leave_ms = now + LEAVE_PAUSE_MS;
+    link_close(control, NULL);
 }
 
 /* ---- dialling ---------------------------------------------------------------------------------------------------- */
@@ -198,10 +241,21 @@ void path_closed(struct peer *peer, const struct link *link) {
     }
 }
 
-/* Running out of descriptors or memory is no evidence about the route. */
+/* Running out of descriptors or memory is no evidence about the route. One broken circuit is enough, because it may
+ * have stalled for half a minute. */
 void path_bulk_closed(struct peer *peer, const struct link *link, int status) {
-    bool no_route = link->path == PATH_DIRECT && !link->session && status != ERR_NO_FILES && status != ERR_NOMEM;
-    peer->path.bulk_failures = no_route ? peer->path.bulk_failures + 1 : 0;
+    const struct link *control = peer->out[LANE_CONTROL];
+    const bool shares_relay = is_open(control, PATH_RELAYED) && control->relay == link->relay;
+    const bool no_route = shares_relay ? !link->opened : link->path == PATH_DIRECT && !link->session;
+    if (status == ERR_NO_FILES || status == ERR_NOMEM) {
+        peer->path.bulk_failures = 0;
+    } else if (no_route) {
+        peer->path.bulk_failures++;
+    } else if (shares_relay && status != 0) {
+        peer->path.bulk_failures = BULK_FAILURES_MAX;
+    } else {
+        peer->path.bulk_failures = 0;
+    }
 }
 
 /* A firewall can keep an established session and block new ones. The bulk lane takes the path of the control lane, so
@@ -315,6 +369,7 @@ void path_tick(struct peer *peer) {
     if (relay_has_failed(peer)) {
         link_close(peer->out[LANE_CONTROL], NULL);
     }
+    leave_faulty_relay(peer, now);
     if (direct_is_given_up(peer)) {
         end_direct_dials(peer);
         probe_direct(peer, now);

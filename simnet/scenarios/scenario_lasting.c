@@ -49,6 +49,39 @@ void scenario_lasting_links(struct script *s) {
     endure_kinds(s, LASTING_MTU, LASTING_POWER_OFF);
 }
 
+/* Returns the host that relays for nodes 4 and 5. */
+static uint32_t find_relay(struct sim_fixture *d) {
+    struct swarm *w = &d->stage.swarm;
+    struct peers_connection way = {0};
+    if (!d->script->failed) {
+        (void)peers_connection_to(node_peers(swarm_node(w, 4)->node), swarm_node(w, 5)->number, &way);
+    }
+    uint32_t host = 1;
+    while (host < 3 && swarm_node(w, host)->number != way.relay) {
+        host++;
+    }
+    script_require(d->script, swarm_node(w, host)->number == way.relay, "node 4 reaches node 5 through a relay");
+    return host;
+}
+
+void scenario_lasting_relay(struct script *s) {
+    const struct fixture_options options = {.nodes = 5,
+                                            .bits = 4,
+                                            .behind_nat = 1 << 4 | 1 << 5,
+                                            .detours = true,
+                                            .unique = true,
+                                            .out_after_ms = REDUNDANCY_OUT_AFTER_MS};
+    for (enum lasting_kind kind = LASTING_MTU; kind <= LASTING_RESETS && !s->failed; kind++) {
+        struct sim_fixture *d = sim_fixture_new(s, &options);
+        fixture_run_for(d, REDUNDANCY_OUT_AFTER_MS);
+        struct lasting_fault fault = fault_of(d, kind, find_relay(d));
+        fault.peer = 4;
+        script_log(s, "%s", lasting_name(kind));
+        s->failed = s->failed || !redundancy_check(&d->stage, &fault, d->response);
+        fixture_end(d);
+    }
+}
+
 /* Node 2 is full, and so does not count as working. Reads still depend on it. */
 void scenario_lasting_needed(struct script *s) {
     struct sim_fixture *d = coded_fixture_new(s, 3, 3);

@@ -6,12 +6,16 @@
 #include "crypto/count_of.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/world/partial_faults.h"
 
 #define SOON_MS 20000
 #define PROBED_MS 45000  /* More than the longest pause between two probes for a direct path. */
 #define FAILOVER_MS 3000 /* Less than NET_STALL_MS, so that the TCP timeout cannot cause the failover. */
 #define NARROW_BYTES_PER_MS 400
 #define FILE_SIZE 3000000
+#define PACKET_MAX 1400
+#define EXCHANGES_MAX 6
+#define EXCHANGE_PAUSE_MS 1000
 #define HOST(n) (UINT64_C(1) << (n))
 
 static struct swarm_node *node_of(struct sim_fixture *d, uint32_t host) {
@@ -304,6 +308,94 @@ void scenario_relay_unusable(struct script *s) {
             fixture_run_for(d, 3000);
         }
         sim_link_redirect(d->stage.swarm.sim, 4, relay, 0);
+    }
+    fixture_end(d);
+}
+
+struct bulk_exchange {
+    bool has_ended;
+    int status;
+};
+
+static void exchange_ended(void *ctx, int status, const uint8_t *body, size_t size) {
+    (void)body;
+    (void)size;
+    *(struct bulk_exchange *)ctx = (struct bulk_exchange){.has_ended = true, .status = status};
+}
+
+static bool has_exchange_ended(const void *ctx) {
+    return ((const struct bulk_exchange *)ctx)->has_ended;
+}
+
+/* Node 3 sends an echo to node 4. Returns whether it came back. */
+static bool exchange_bulk(struct sim_fixture *d) {
+    if (d->script->failed) {
+        return false;
+    }
+    struct bulk_exchange *exchange = fixture_alloc(d, sizeof(*exchange));
+    uint8_t bytes[2 * PACKET_MAX] = {0};
+    const struct buf body = {.bytes = bytes, .size = sizeof(bytes)};
+    (void)peers_request(node_peers(node_of(d, 3)->node), node_of(d, 4)->number, LANE_BULK, OP_FACTS, &body, SOON_MS,
+                        exchange_ended, exchange);
+    const bool has_ended = fixture_run_until(d, 3 * SOON_MS, has_exchange_ended, exchange);
+    fixture_run_for(d, EXCHANGE_PAUSE_MS);
+    return has_ended && exchange->status == 0;
+}
+
+static struct sim_fixture *form_beside_two_relays(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 4, .bits = 1, .behind_nat = HOST(3) | HOST(4), .detours = true});
+    fixture_run_for(d, 2 * PEERS_UNUSED_MS); /* The bulk lanes close. */
+    expect_path(d, 3, 4, PATH_RELAYED, SOON_MS);
+    expect_path(d, 4, 3, PATH_RELAYED, SOON_MS);
+    return d;
+}
+
+enum callee_fault { CALLEE_LOSES_PACKETS, CALLEE_CANNOT_DIAL };
+
+/* The caller's own link to the relay works. */
+static void expect_relay_left(struct script *s, uint32_t caller, uint32_t callee, enum callee_fault fault) {
+    struct sim_fixture *d = form_beside_two_relays(s);
+    struct sim *sim = d->stage.swarm.sim;
+    const uint32_t relay = relay_host(d, caller, callee);
+    if (fault == CALLEE_LOSES_PACKETS) {
+        sim_link_limit_packets(sim, relay, callee, PACKET_MAX);
+    } else {
+        sim_link_redirect(sim, callee, relay, caller);
+    }
+    script_require(s, !exchange_bulk(d), "the fault stops bulk data");
+
+    bool has_passed = false;
+    for (unsigned i = 0; i < EXCHANGES_MAX && !has_passed; i++) {
+        has_passed = exchange_bulk(d);
+    }
+    script_expect(s, has_passed, "node %" PRIu32 " keeps a relay that passes no bulk data", caller);
+    sim_link_limit_packets(sim, relay, callee, 0);
+    sim_link_redirect(sim, callee, relay, 0);
+    fixture_end(d);
+}
+
+void scenario_relay_only_pings(struct script *s) {
+    expect_relay_left(s, 3, 4, CALLEE_LOSES_PACKETS);
+    expect_relay_left(s, 4, 3, CALLEE_LOSES_PACKETS);
+    expect_relay_left(s, 3, 4, CALLEE_CANNOT_DIAL);
+}
+
+void scenario_relay_none_better(struct script *s) {
+    struct sim_fixture *d = form_beside_two_relays(s);
+    for (uint32_t relay = 1; relay <= 2; relay++) {
+        sim_link_limit_packets(d->stage.swarm.sim, relay, 4, PACKET_MAX);
+    }
+    unsigned moves = 0;
+    for (unsigned i = 0; i < EXCHANGES_MAX; i++) {
+        const uint32_t relay = relay_host(d, 3, 4);
+        script_require(s, !exchange_bulk(d), "the fault stops bulk data");
+        moves += relay_host(d, 3, 4) != relay;
+    }
+    script_require(s, moves > 0, "the caller tries the other relay");
+    script_expect(s, moves <= EXCHANGES_MAX / 2, "%u of %u failures end the control session", moves, EXCHANGES_MAX);
+    for (uint32_t relay = 1; relay <= 2; relay++) {
+        sim_link_limit_packets(d->stage.swarm.sim, relay, 4, 0);
     }
     fixture_end(d);
 }

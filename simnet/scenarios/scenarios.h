@@ -307,6 +307,7 @@
     X(old_half_goes, "old-half-goes", "I6, a node with new chunks drains while the remaining disks are slow")          \
     X(lasting_disks, "lasting-disks", "I26, redundancy returns under each lasting fault of a disk")                    \
     X(lasting_links, "lasting-links", "I26, redundancy returns under each lasting fault of a link")                    \
+    X(lasting_relay, "lasting-relay", "I26, the fault of a relay's link costs neither end of its circuits")            \
     X(lasting_needed, "lasting-needed", "I22, status calls a full node needed while reads depend on it")               \
     X(stalled_stays_out, "stalled-stays-out", "a node that runs but does no work goes out once")                       \
     X(stalled_irreplaceable, "stalled-irreplaceable", "I25, it stays if no other machine can replace it")              \
@@ -363,6 +364,8 @@
     X(relay_drained, "relay-drained", "a drained node can dial only one member, and needs two removal notices")        \
     X(relay_fails, "relay-fails", "the relay in use loses power, or crashes")                                          \
     X(relay_unusable, "relay-unusable", "the callee cannot dial the relay that the caller prefers")                    \
+    X(relay_only_pings, "relay-only-pings", "the relay in use passes pings, but no bulk data")                         \
+    X(relay_none_better, "relay-none-better", "I14, no relay passes bulk data to the callee")                          \
     X(relay_direct_appears, "relay-direct-appears", "I12, a shared LAN and an open port replace a relay")              \
     X(relay_detour, "relay-detour", "a broken path and a firewall between nodes that have addresses")                  \
     X(relay_needed, "relay-needed", "I22, of two published addresses only one can be dialled")                         \
