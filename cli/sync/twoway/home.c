@@ -143,17 +143,19 @@ static int load_base(struct two_way *sync) {
 /* ---- the home ---------------------------------------------------------------------------------------------------- */
 
 /* Some network file systems cannot lock a directory. Each write is conditional even then. */
-static int lock_home(const struct two_way *sync) {
-    for (unsigned waited_ms = 0; flock(sync->home, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;) {
+static int lock_home(struct two_way *sync) {
+    for (unsigned waited_ms = 0;; waited_ms += LOCK_RETRY_MS) {
+        sync->has_lock = flock(sync->home, LOCK_EX | LOCK_NB) == 0;
+        if (sync->has_lock || errno != EWOULDBLOCK) {
+            return CLI_DONE;
+        }
         if (waited_ms >= LOCK_WAIT_MS) {
             cli_error("sync: another two-way sync is copying files of %s; retry later, or see its state with --dry-run",
                       root_of(sync));
             return CLI_FAILED;
         }
         (void)poll(NULL, 0, LOCK_RETRY_MS);
-        waited_ms += LOCK_RETRY_MS;
     }
-    return CLI_DONE;
 }
 
 static int open_swap(struct two_way *sync) {

@@ -32,6 +32,7 @@ struct two_way {
     unsigned users;
     int root, home, swap;
     bool has_base;
+    bool has_lock;                 /* on the home */
     bool is_copy;                  /* the base is from another home, and so is its bookmark */
     uint64_t identity, base_stamp; /* of the home; of the file from which `base` is */
     struct sync_base base;

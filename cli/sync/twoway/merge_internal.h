@@ -44,18 +44,26 @@ enum __attribute__((packed)) merge_step {
     STEP_TRASH
 };
 
+/* Whether a file shares its flush with others. This holds only while it is read or downloaded. */
+enum __attribute__((packed)) item_flush {
+    FLUSH_OWN,
+    FLUSH_SHARED,
+    FLUSH_AWAITED /* its download is complete, but not durable yet */
+};
+
 struct merge_item {
     struct tree_entry *entry[SIDES]; /* NULL: it is absent */
     struct merge_item *parent;
     uint64_t key, stamp[SIDES];
     uint64_t local_time_ns;    /* this, the stamps and `local_mode` follow the steps */
-    uint64_t received_bytes;   /* of its download */
+    uint64_t received_bytes;   /* of its download, or of an interrupted one */
     uint64_t missing_bytes;    /* that the trash must free for a sparse file; 0: not measured */
     const char *cause;         /* of a failure that is still to be printed; or NULL */
     int error;                 /* likewise, as an errno */
     uint16_t local_mode, mode; /* permissions, or MODE_UNKNOWN; `mode` is what both sides will have */
     enum item_state state;
     enum merge_step step;
+    enum item_flush flush;
     bool is_passive;    /* a directory that the filter takes only for its content */
     bool must_read;     /* the local file, for its digest */
     bool is_rewritten;  /* it has another stamp than its row, whatever its content */

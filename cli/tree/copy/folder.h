@@ -43,6 +43,7 @@ struct folder_delta {
     const struct tree_entry *old;    /* the file of the target that is reused */
     int old_fd;                      /* of that file in a directory, or -1 */
     struct buf chunks;
+    size_t resumed;      /* the first chunks, which folder_delta_resume has passed on */
     uint8_t *content;    /* of one chunk */
     uint64_t downloaded; /* bytes */
 };
@@ -51,6 +52,8 @@ bool folder_delta_applies(const struct transfer *t);
 /* Returns whether one of the candidates can save a part of the entry's download. Release the delta in any case. */
 bool folder_delta_plan(struct folder_delta *delta, struct transfer *t, struct pool_worker *worker,
                        const struct tree_entry *entry, const struct reuse_candidates *candidates);
+/* Passes on the start of the file `fd`, as far as it has the entry's chunks. folder_delta_read then gives the rest. */
+void folder_delta_resume(struct folder_delta *delta, int fd, tree_sink *sink, void *ctx);
 /* An upload_supplier of the entry's listed version. */
 int folder_delta_read(void *folder_delta, tree_sink *sink, void *ctx);
 void folder_delta_close_old(struct folder_delta *delta);

@@ -137,7 +137,7 @@ static int read_run(struct delta_reader *r, uint64_t length) {
 }
 
 static int read_chunks(struct folder_delta *delta, struct buf *list, tree_sink *sink, void *ctx) {
-    struct delta_chunk *next = chunks_of(list), *end = next + count_of(list);
+    struct delta_chunk *next = chunks_of(list) + delta->resumed, *end = chunks_of(list) + count_of(list);
     while (next < end) {
         struct delta_chunk *first = next;
         uint64_t length = 0;
@@ -149,6 +149,19 @@ static int read_chunks(struct folder_delta *delta, struct buf *list, tree_sink *
                      length));
     }
     return CLI_DONE;
+}
+
+void folder_delta_resume(struct folder_delta *delta, int fd, tree_sink *sink, void *ctx) {
+    struct folder_delta start = *delta;
+    start.old_fd = fd;
+    for (uint64_t offset = 0; delta->resumed < count_of(&delta->chunks); delta->resumed++) {
+        struct delta_chunk *chunk = &chunks_of(&delta->chunks)[delta->resumed];
+        struct delta_reader r = {.delta = &start, .chunk = chunk, .end = chunk + 1, .sink = sink, .ctx = ctx};
+        if (read_from_disk(&r, offset, chunk->at.size) != CLI_DONE) {
+            return;
+        }
+        offset += chunk->at.size;
+    }
 }
 
 int folder_delta_read(void *folder_delta, tree_sink *sink, void *ctx) {
@@ -276,7 +289,8 @@ bool folder_delta_plan(struct folder_delta *delta, struct transfer *t, struct po
                        const struct tree_entry *entry, const struct reuse_candidates *candidates) {
     *delta = (struct folder_delta){.transfer = t, .worker = worker, .entry = entry, .old_fd = -1};
     buf_init(&delta->chunks, CHUNKS_MAX * sizeof(struct delta_chunk));
-    if (candidates->count == 0 || !folder_delta_applies(t) || !describe(delta)) {
+    const bool has_content = candidates->count > 0 || candidates->has_start;
+    if (!has_content || !folder_delta_applies(t) || !describe(delta)) {
         return false;
     }
     delta->content = malloc(CHUNK_STORED_MAX);
@@ -291,7 +305,7 @@ bool folder_delta_plan(struct folder_delta *delta, struct transfer *t, struct po
             return true;
         }
     }
-    return false;
+    return has_list && candidates->has_start;
 }
 
 void folder_delta_close_old(struct folder_delta *delta) {

@@ -17,6 +17,7 @@ struct reuse_index {
 struct reuse_candidates {
     const struct tree_entry *files[REUSE_CANDIDATES_MAX]; /* the most likely one first */
     size_t count;
+    bool has_start; /* set by the caller: it has bytes for folder_delta_resume */
 };
 
 /* Call it between the plan and its first action. With `searches`, a partial run lists more of its target. */

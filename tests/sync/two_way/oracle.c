@@ -72,7 +72,8 @@ static void find_present(bool counts_slots, bool doubts_moves, bool out[CONTENTS
             /* A running sync may give up the old path of a file that the folder had when it was listed. */
             const bool may_go = doubts_moves && side != FOLDER && world_is_running(side) && f->content < CONTENTS_MAX &&
                                 was_moved[f->content];
-            const bool counts = (is_of_user(f) && !may_go) || (counts_slots && strstr(f->path, "/swap/"));
+            const bool is_slot = strstr(f->path, "/swap/") && !strstr(f->path, "/swap/.");
+            const bool counts = (is_of_user(f) && !may_go) || (counts_slots && is_slot);
             out[counts && f->content < CONTENTS_MAX ? f->content : 0] = true;
         }
     }
