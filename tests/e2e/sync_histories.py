@@ -1,8 +1,11 @@
-"""sync_histories.py OLD NEW FIRST COUNT: lets two programs copy one changing source, each into a target of its own, and
-compares them after every run. No edit keeps size and time, and no new file has those of another: release 0.7.0 got
-these wrong. test_slow_sync_histories.sh provides the swarm."""
+"""sync_histories.py KIND OLD NEW FIRST COUNT: plays seeded histories in three worlds, and compares them after every run.
+
+In the first world all runs are those of the program OLD, and in the second those of NEW. In the third, NEW continues the
+bases of OLD, and shares a folder with it. KIND is a key of KINDS. The histories avoid the cases that CHANGELOG.md lists
+as fixes of sync. test_slow_sync_histories.sh provides the swarm."""
 
 import collections
+import hashlib
 import json
 import os
 import random
@@ -12,17 +15,25 @@ import subprocess
 import sys
 from pathlib import Path
 
-PROGRAMS = {"old": sys.argv[1], "new": sys.argv[2]}
+PROGRAMS = {"old": sys.argv[2], "new": sys.argv[3]}
+WORLDS = ["old", "new", "mixed"]
 PATHS = ["a", "b", "c", "x.o", "d", "d/a", "d/b", "d/c", "d/e/a", "d/e", "f/a", "f/b", "f/c", "f/x.o", "g h"]
 SIZES = [0, 9, 9, 5000, 70_000]
 ROUNDS = 6
-statuses = collections.Counter()
+HOME = ".shoal-sync"
+statuses, totals = collections.Counter(), collections.Counter()
 
 
 def shoal(program, *arguments, state="none"):
     environment = {**os.environ, "XDG_STATE_HOME": str(Path.cwd() / f"state-{state}")}
     command = [PROGRAMS[program], *map(str, arguments)]
     return subprocess.run(command, capture_output=True, text=True, env=environment, check=False)
+
+
+def program_of(world, is_upgraded):
+    if world != "mixed":
+        return world
+    return "new" if is_upgraded else "old"
 
 
 def must(*arguments):
@@ -47,18 +58,24 @@ def clear_way(top, name):
     return top / name
 
 
+def paths_of(top):
+    return [path for path in top.rglob("*") if HOME not in path.parts]
+
+
 def files_of(top):
-    return sorted(str(path.relative_to(top)) for path in top.rglob("*") if path.is_symlink() or path.is_file())
+    return sorted(str(path.relative_to(top)) for path in paths_of(top) if path.is_symlink() or path.is_file())
 
 
-def describe_directory(top):
+def describe_directory(top, dates_links=True):
     tree = {}
-    for path in top.rglob("*"):
+    for path in paths_of(top):
         found = path.lstat()
         if stat.S_ISDIR(found.st_mode):
             content = None
+        elif path.is_symlink():
+            content = (str(path.readlink()), found.st_mtime_ns if dates_links else None)
         else:
-            content = (str(path.readlink()) if path.is_symlink() else path.read_bytes(), found.st_mtime_ns)
+            content = (hashlib.sha256(path.read_bytes()).hexdigest()[:16], found.st_mtime_ns)
         tree[str(path.relative_to(top))] = (found.st_mode, content)
     return tree
 
@@ -69,26 +86,44 @@ def describe_folder(folder):
     return {row["name"][len(folder) :]: [row.get(key) for key in ("size", "digest", "mode", "mtime")] for row in rows}
 
 
+def outcome_of(result, *roots):
+    def shorten(name):
+        for root in roots:
+            name = name.replace(str(root), "")
+        return name
+
+    summary = json.loads(result.stdout) if result.stdout else {}
+    for saving in ("sent", "already_stored"):
+        summary.pop(saving, None)
+    actions = sorted((row["action"], shorten(row["name"])) for row in summary.pop("actions", []))
+    conflicts = sorted(map(shorten, summary.pop("conflicts", [])))
+    return {"status": result.returncode, "summary": summary, "actions": actions, "conflicts": conflicts}
+
+
+def compare(where, outcomes):
+    old = outcomes["old"]
+    for world, other in outcomes.items():
+        for key in old:
+            assert old[key] == other[key], f"{where}, {world}: the {key} differs:\n{old[key]}\n{other[key]}"
+    statuses[old["status"]] += 1
+    totals.update(action for action, _ in old["actions"])
+    totals["conflict"] += len(old["conflicts"])
+
+
 class History:
+    """Makes the same edit in each of several equal directories."""
+
+    sizes = SIZES
+    hides_edits = True
+
     def __init__(self, seed):
         self.seed, self.draw, self.clock = seed, random.Random(seed), 1_700_000_000
-        self.top = Path.cwd() / f"seed-{seed}"
-        self.edited = self.top / "source"
-        self.edited.mkdir(parents=True)
-        self.direction = self.draw.choice(["store", "back", "folders"])
-        self.source = f"from/{seed}/"
-        self.targets = {name: self.top / name if self.direction == "back" else f"{name}/{seed}/" for name in PROGRAMS}
-        self.options = self.draw_options()
-
-    def draw_options(self):
-        options = [word for word in ("--update", "--checksum", "--exclude=*.o") if self.draw.random() < 0.2]
-        if self.draw.random() < 0.8:
-            options += ["--delete", *self.draw.choice([[], ["--hold"], ["--hold"], ["--no-hold"], ["--allow-empty"]])]
-            options += self.draw.choice([[], [], [], ["--max-delete=0"], ["--max-delete=2"]])
-        return options
+        self.name = f"{sys.argv[1]}-{seed}"
+        self.top = Path.cwd() / self.name
+        self.top.mkdir()
 
     def save(self, tops):
-        name, content = self.draw.choice(PATHS), self.draw.randbytes(self.draw.choice(SIZES))
+        name, content = self.draw.choice(PATHS), self.draw.randbytes(self.draw.choice(self.sizes))
         mode, is_link = self.draw.choice([0o644, 0o600, 0o755]), self.draw.random() < 0.1
         self.clock += 10
         for top in tops:
@@ -100,22 +135,58 @@ class History:
                 path.chmod(mode)
             os.utime(path, (self.clock, self.clock), follow_symlinks=False)
 
-    def change_source(self):
-        files, kind = files_of(self.edited), self.draw.random()
-        if not files or kind < 0.4:
-            self.save([self.edited])
+    def edit_unseen(self, paths):
+        before = paths[0].stat()
+        content = self.draw.randbytes(before.st_size)
+        for path in paths:
+            path.write_bytes(content)
+            os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+    def change(self, tops):
+        files, kind = files_of(tops[0]), self.draw.random()
+        if not files or kind < 0.35:
+            self.save(tops)
             return
-        path = self.edited / self.draw.choice(files)
-        if kind < 0.6:
-            path.unlink()
-        elif kind < 0.8:
-            path.rename(self.top / "moving")
-            (self.top / "moving").rename(clear_way(self.edited, self.draw.choice(PATHS)))
-        elif kind < 0.9 and not path.is_symlink():
-            path.chmod(self.draw.choice([0o640, 0o700]))
-        else:
-            for name in self.draw.sample(files, self.draw.randint(len(files) // 2, len(files))):
-                (self.edited / name).unlink()
+        name, new_name, mode = self.draw.choice(files), self.draw.choice(PATHS), self.draw.choice([0o640, 0o700])
+        most = self.draw.sample(files, self.draw.randint(len(files) // 2, len(files)))
+        is_link = (tops[0] / name).is_symlink()
+        if kind < 0.45 and self.hides_edits and not is_link:
+            self.edit_unseen([top / name for top in tops])
+            return
+        for top in tops:
+            if kind < 0.6:
+                (top / name).unlink()
+            elif kind < 0.8:
+                (top / name).rename(self.top / "moving")
+                (self.top / "moving").rename(clear_way(top, new_name))
+            elif kind < 0.9 and not is_link:
+                (top / name).chmod(mode)
+            else:
+                for lost in most:
+                    (top / lost).unlink()
+
+
+class OneWay(History):
+    """All worlds copy one source, each into a target of its own."""
+
+    worlds = WORLDS
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.edited = self.top / "source"
+        self.edited.mkdir()
+        self.direction = self.draw.choice(["store", "back", "folders"])
+        self.source = f"from/{self.name}/"
+        self.targets = {w: self.top / w if self.direction == "back" else f"{w}/{self.name}/" for w in self.worlds}
+        self.options = self.draw_options()
+        self.upgrade_round = self.draw.randint(1, ROUNDS - 1)
+
+    def draw_options(self):
+        options = [word for word in ("--update", "--checksum", "--exclude=*.o") if self.draw.random() < 0.2]
+        if self.draw.random() < 0.8:
+            options += ["--delete", *self.draw.choice([[], ["--hold"], ["--hold"], ["--no-hold"], ["--allow-empty"]])]
+            options += self.draw.choice([[], [], [], ["--max-delete=0"], ["--max-delete=2"]])
+        return options
 
     def change_targets(self):
         if self.direction == "back":
@@ -130,20 +201,17 @@ class History:
         for target in self.targets.values():
             must("put", extra, target + name)
 
-    def run(self, program, options):
-        target = self.targets[program]
+    def run(self, world, number, options):
+        target = self.targets[world]
         operands = {
             "store": [self.edited, target],
             "back": ["--back", target, self.source],
             "folders": ["--folders", self.source, target],
         }[self.direction]
-        result = shoal(program, "sync", "--json", "-v", *options, *operands, state=program)
-        summary = json.loads(result.stdout) if result.stdout else {}
-        for saving in ("sent", "already_stored"):
-            summary.pop(saving, None)
-        actions = [(row["action"], row["name"].replace(str(target), "")) for row in summary.pop("actions", [])]
+        program = program_of(world, number >= self.upgrade_round)
+        result = shoal(program, "sync", "--json", "-v", *options, *operands, state=world)
         tree = describe_directory(target) if self.direction == "back" else describe_folder(target)
-        return {"status": result.returncode, "summary": summary, "actions": sorted(actions), "tree": tree}
+        return {**outcome_of(result, target), "tree": tree}
 
     def play(self):
         for _ in range(self.draw.randint(4, 20)):
@@ -153,19 +221,60 @@ class History:
                 must("sync", "--delete", "--allow-empty", self.edited, self.source)
             options = self.options if self.draw.random() < 0.8 else self.draw_options()
             options = [*options, "--dry-run"] if self.draw.random() < 0.1 else options
-            old, new = self.run("old", options), self.run("new", options)
-            for key in old:
-                where = f"seed {self.seed}, round {number}, {self.direction} {options}"
-                assert old[key] == new[key], f"{where}: the {key} differs:\n{old[key]!r:.1500}\n{new[key]!r:.1500}"
-            statuses[new["status"]] += 1
+            outcomes = {world: self.run(world, number, options) for world in self.worlds}
+            compare(f"seed {self.seed}, round {number}, {self.direction} {options}", outcomes)
             for _ in range(self.draw.randint(0, 5)):
-                self.change_source()
+                self.change([self.edited])
             if self.draw.random() < 0.3:
                 self.change_targets()
-        shutil.rmtree(self.top)
 
 
-for one in range(int(sys.argv[3]), int(sys.argv[3]) + int(sys.argv[4])):
-    History(one).play()
+class OneWayWithoutBase(OneWay):
+    """Release 0.7.0 has no base, and so misses an edit that keeps size and time."""
+
+    worlds = ["old", "new"]
+    hides_edits = False
+
+
+class TwoWay(History):
+    """Three machines share a folder. In the mixed world, the first keeps the old program, the second is upgraded, and
+    the third begins with the new one."""
+
+    sizes = [size for size in SIZES if size > 0]  # Release 0.8.0 makes a second conflict copy of equal content.
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.machines = [[self.top / f"{world}-{machine}" for world in WORLDS] for machine in range(3)]
+        self.filters = [["--exclude=*.o"] if self.draw.random() < 0.15 else [] for _ in self.machines]
+        self.upgrade_rounds = [ROUNDS, self.draw.randint(1, ROUNDS - 1), 0]
+
+    def run(self, world, number, machine, options):
+        directory, folder = self.machines[machine][WORLDS.index(world)], f"{world}/{self.name}/"
+        program = program_of(world, number >= self.upgrade_rounds[machine])
+        result = shoal(program, "sync", "--two-way", "--json", "-v", *options, directory, folder, state=world)
+        trees = {"directory": describe_directory(directory, dates_links=False), "folder": describe_folder(folder)}
+        return {**outcome_of(result, directory, folder), **trees}
+
+    def play(self):
+        for directories in self.machines:
+            for directory in directories:
+                directory.mkdir()
+            for _ in range(self.draw.randint(0, 8)):
+                self.save(directories)
+        for number in range(ROUNDS):
+            for machine in self.draw.sample(range(3), 3 if number == 0 else self.draw.randint(2, 3)):
+                option = self.draw.choice([[]] * 6 + [["--allow-empty"], ["--max-delete=2"], ["--dry-run"]])
+                options = self.filters[machine] + option
+                outcomes = {world: self.run(world, number, machine, options) for world in WORLDS}
+                compare(f"seed {self.seed}, round {number}, machine {machine} {options}", outcomes)
+                for _ in range(self.draw.randint(0, 3)):
+                    self.change(self.machines[machine])
+
+
+KINDS = {"one-way": OneWay, "one-way-0.7.0": OneWayWithoutBase, "two-way": TwoWay}
+for one in range(int(sys.argv[4]), int(sys.argv[4]) + int(sys.argv[5])):
+    history = KINDS[sys.argv[1]](one)
+    history.play()
+    shutil.rmtree(history.top)
 assert statuses[0] > 0, statuses
-print(f"runs by exit status: {dict(statuses)}")
+print(f"runs by exit status: {dict(statuses)}; actions: {dict(+totals)}")
