@@ -35,6 +35,12 @@ syncs "--update keeps such an edit in the target" '.fetched == 0 and .newer == 1
 syncs "a run without it repairs the target" '.fetched == 1' --back out data/
 expect 0 "the trees are equal" diff -r in out
 
+edit_container() { # TEXT
+    touch -r linked/container reference
+    echo "$1" | dd of=linked/container conv=notrunc status=none
+    touch -r reference linked/container
+}
+
 mkdir linked
 for i in 1 2 3 4 5; do echo "good $i" >"linked/$i"; done
 random_file linked/container 262144
@@ -43,12 +49,22 @@ cp -al linked daily.0
 edit_unseen linked/1 'rot! 1'
 cp -al linked daily.1
 syncs "new links are no edits" '.stored == 0' linked snapshots/
-touch -r linked/container reference
-echo edit | dd of=linked/container conv=notrunc status=none
-touch -r reference linked/container
+edit_container one
 rm -r daily.0
 cp -al linked daily.2
 syncs "but they hide no edit of a container" '.stored == 1' linked snapshots/
+cp -al linked daily.3
+edit_container two
+syncs "nor one after the snapshot" '.stored == 1' linked snapshots/
+edit_container three
+chmod 600 linked/container
+cp -al linked daily.4
+syncs "nor does a new mode" '.stored == 1' linked snapshots/
+edit_container four
+chmod -R u+w linked
+syncs "or a chmod that changes no mode" '.stored == 1' linked snapshots/
+must get snapshots/container fetched
+expect 0 "the copy has the last edit" cmp linked/container fetched
 edit_unseen linked/2 'edit 2'
 edit_unseen linked/3 'edit 3'
 SHELL=/bin/sh script -qec "'$SHOAL' sync -d 1 linked snapshots/" /dev/null </dev/null >terminal
