@@ -98,3 +98,42 @@ uint32_t fs_acl_narrow(const uint8_t *acl, size_t size, uint32_t mode) {
     }
     return mode;
 }
+
+static uint32_t id_of(const uint8_t *entry) {
+    return get_u16_le(entry + ID_AT) | get_u16_le(entry + ID_AT + 2) << 16;
+}
+
+/* Returns the entry with this tag and ID. A new one grants nothing, and takes its place in the order. */
+static uint8_t *find_or_insert(uint8_t *acl, size_t *size, enum acl_tag tag, uint32_t id) {
+    uint8_t *at = acl + HEAD_SIZE;
+    const uint8_t *end = acl + *size;
+    while (at < end && (get_u16_le(at) < tag || (get_u16_le(at) == tag && tag == TAG_GROUP && id_of(at) < id))) {
+        at += ENTRY_SIZE;
+    }
+    if (at == end || get_u16_le(at) != tag || (tag == TAG_GROUP && id_of(at) != id)) {
+        const uint8_t entry[ENTRY_SIZE] = {tag, 0, 0, 0, id & 0xff, id >> 8 & 0xff, id >> 16 & 0xff, id >> 24};
+        memmove(at + ENTRY_SIZE, at, (size_t)(end - at));
+        memcpy(at, entry, ENTRY_SIZE);
+        *size += ENTRY_SIZE;
+    }
+    return at;
+}
+
+size_t fs_acl_name_group(const uint8_t *acl, size_t size, uint32_t mode, uint32_t old_group, uint32_t rights,
+                         uint8_t out[FS_ACL_MAX]) {
+    static const uint8_t empty[HEAD_SIZE] = {2};
+    const bool has_only_mode = size == 0;
+    if (size + 2 * ENTRY_SIZE > FS_ACL_MAX) {
+        return 0;
+    }
+    size = has_only_mode ? HEAD_SIZE : size;
+    memcpy(out, has_only_mode ? empty : acl, size);
+    (void)find_or_insert(out, &size, TAG_OWNER, UINT32_MAX);
+    (void)find_or_insert(out, &size, TAG_MASK, UINT32_MAX);
+    (void)find_or_insert(out, &size, TAG_OTHERS, UINT32_MAX);
+    uint8_t *owning = find_or_insert(out, &size, TAG_OWNING_GROUP, UINT32_MAX);
+    const uint8_t old_rights = has_only_mode ? mode >> CLASS_BITS & CLASS_ALL : owning[PERMISSIONS_AT];
+    owning[PERMISSIONS_AT] = rights & CLASS_ALL;
+    find_or_insert(out, &size, TAG_GROUP, old_group)[PERMISSIONS_AT] |= old_rights;
+    return size;
+}

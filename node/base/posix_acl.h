@@ -22,5 +22,10 @@ void fs_acl_chmod(uint8_t *acl, size_t size, uint32_t mode);
 void fs_acl_deny_owning_group(uint8_t *acl, size_t size);
 /* Narrows the mode of a file with this ACL, so that it grants nobody more without the ACL. */
 uint32_t fs_acl_narrow(const uint8_t *acl, size_t size, uint32_t mode);
+/* Writes the ACL for a copy in another group, and returns its size. An entry for `old_group` gets the rights of the
+ * owning group, which gets `rights` instead. `size` is 0 if the file has only its mode, and the result is 0 if the ACL
+ * is full. */
+size_t fs_acl_name_group(const uint8_t *acl, size_t size, uint32_t mode, uint32_t old_group, uint32_t rights,
+                         uint8_t out[FS_ACL_MAX]);
 
 #endif

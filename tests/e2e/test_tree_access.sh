@@ -65,7 +65,11 @@ commands='get resume two-way'
 replaces "the rights of a foreign group go to no other" 'new 0 user::rw- group::--- other::---' chgrp 4000 out/docs/f
 as_user put new docs/f # The two-way sync has stored the narrower mode.
 commands='tree back restore'
-replaces "a tree command leaves such a file" 'refused: the old text 4000 user::rw- group::rw- other::---' chgrp 4000 out/docs/f
+replaces "a tree command names such a group in an ACL" 'new 0 user::rw- group::--- group:4000:rw- mask::rw- other::---' \
+    chgrp 4000 out/docs/f
+replaces "also in that of another user's file" \
+    'new 0 user::rw- user:1001:rw- group::--- group:3000:rw- group:4000:r-- group:5000:r-- mask::rw- other::---' \
+    sh -c 'chown 1002:4000 out/docs/f && setfacl -m u:1001:rw,g::r,g:3000:rw,g:5000:r out/docs/f'
 
 commands='get resume tree back restore two-way'
 replaces "a group stays" 'new 3000 user::rw- group::rw- other::---' chgrp 3000 out/docs/f
@@ -83,3 +87,8 @@ chgrp 4000 out/docs/f
 setfacl -b out/docs/f
 download back
 expect 0 "a foreign group without rights of its own is no obstacle" cmp public out/docs/f
+
+commands='tree back'
+as_user put new docs/f
+replaces "a stored ACL cannot name the old group, so the file stays" \
+    'refused: the old text 4000 user::rw- group::rw- other::---' chgrp 4000 out/docs/f

@@ -153,6 +153,7 @@ bool describe(const struct inode *n, struct model_file *out) {
                                .owner = n->uid,
                                .group = n->gid,
                                .has_acl = n->has_acl,
+                               .acl = n->has_acl ? n->acl : (struct model_group_entries){0},
                                .is_durable = is_durable(n) && (!disk->shape.delays_names || n->durable_parent)};
     for (; n && n != root; n = n->parent) {
         char below[MODEL_PATH_SIZE];
@@ -376,6 +377,7 @@ void disk_set_access(const char *path, uint32_t group, bool has_acl) {
     struct inode *n = find(path);
     n->gid = group;
     n->has_acl = has_acl;
+    n->acl = (struct model_group_entries){0};
     set_mode(n, n->mode);
 }
 

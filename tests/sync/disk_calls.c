@@ -24,6 +24,8 @@
 #define ACL_HEAD_SIZE 4
 #define ACL_ENTRY_SIZE ((size_t)8)
 
+enum { ACL_OWNER = 1, ACL_USER = 2, ACL_OWNING_GROUP = 4, ACL_GROUP = 8, ACL_MASK = 16, ACL_OTHERS = 32 };
+
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
 static int fail(int error) {
@@ -499,33 +501,46 @@ static ssize_t list_acl(const struct inode *n, char *list, size_t size) {
     return sizeof(XATTR_ACCESS_ACL);
 }
 
-/* The entries are those of the owner, user 1001, the group, the mask and all others. */
+static uint8_t *put_acl_entry(uint8_t *out, uint8_t tag, uint32_t rights, uint32_t id) {
+    const uint8_t entry[ACL_ENTRY_SIZE] = {tag, 0, rights & 7, 0, id & 255, id >> 8 & 255, id >> 16 & 255, id >> 24};
+    memcpy(out, entry, sizeof(entry));
+    return out + sizeof(entry);
+}
+
 static ssize_t get_acl(const struct inode *n, const char *name, uint8_t *out) {
     if (!n || !n->has_acl || strcmp(name, XATTR_ACCESS_ACL) != 0) {
         return fail(ENODATA);
     }
-    const uint8_t tags[] = {0x01, 0x02, 0x04, 0x10, 0x20};
-    const uint8_t rights[] = {n->mode >> 6 & 7, 6, 0, n->mode >> 3 & 7, n->mode & 7};
     memcpy(out, (const uint8_t[ACL_HEAD_SIZE]){2}, ACL_HEAD_SIZE);
-    for (size_t i = 0; i < sizeof(tags); i++) {
-        const uint8_t named[ACL_ENTRY_SIZE] = {tags[i], 0, rights[i], 0, 0xe9, 0x03};
-        const uint8_t other[ACL_ENTRY_SIZE] = {tags[i], 0, rights[i], 0, 0xff, 0xff, 0xff, 0xff};
-        memcpy(out + ACL_HEAD_SIZE + i * ACL_ENTRY_SIZE, i == 1 ? named : other, ACL_ENTRY_SIZE);
+    uint8_t *end = put_acl_entry(out + ACL_HEAD_SIZE, ACL_OWNER, n->mode >> 6, UINT32_MAX);
+    end = put_acl_entry(end, ACL_USER, 6, 1001);
+    end = put_acl_entry(end, ACL_OWNING_GROUP, n->acl.owning_rights, UINT32_MAX);
+    if (n->acl.named != 0) {
+        end = put_acl_entry(end, ACL_GROUP, n->acl.named_rights, n->acl.named);
     }
-    return ACL_HEAD_SIZE + sizeof(tags) * ACL_ENTRY_SIZE;
+    end = put_acl_entry(end, ACL_MASK, n->mode >> 3, UINT32_MAX);
+    return put_acl_entry(end, ACL_OTHERS, n->mode, UINT32_MAX) - out;
 }
 
 REPLACE(int, fsetxattr, int fd, const char *name, const void *value, size_t size, int flags) {
     struct inode *n = file_of(fd)->node;
-    const uint8_t *rights = (const uint8_t *)value + ACL_HEAD_SIZE + 2;
+    uint8_t rights[ACL_OTHERS + 1] = {0};
+    uint32_t named = 0;
     if (is_exfat(n) || strcmp(name, XATTR_ACCESS_ACL) != 0) {
         return fail(ENOTSUP);
     }
     if (!may_change(n)) {
         return -1;
     }
+    for (size_t at = ACL_HEAD_SIZE; at < size; at += ACL_ENTRY_SIZE) {
+        const uint8_t *entry = (const uint8_t *)value + at;
+        CHECK(entry[0] <= ACL_OTHERS);
+        rights[entry[0]] = entry[2];
+        named = entry[0] == ACL_GROUP ? (uint32_t)(entry[4] | entry[5] << 8) : named;
+    }
     n->has_acl = true;
-    set_mode(n, (uint32_t)(rights[0] << 6 | rights[3 * ACL_ENTRY_SIZE] << 3 | rights[4 * ACL_ENTRY_SIZE]));
+    n->acl = (struct model_group_entries){named, rights[ACL_GROUP], rights[ACL_OWNING_GROUP]};
+    set_mode(n, (uint32_t)(rights[ACL_OWNER] << 6 | rights[ACL_MASK] << 3 | rights[ACL_OTHERS]));
     report_write(n);
     return 0;
 }

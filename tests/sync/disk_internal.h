@@ -32,6 +32,7 @@ struct inode {
     struct inode *durable_parent;
     char durable_name[MODEL_PATH_SIZE];
     bool has_acl;
+    struct model_group_entries acl;
     uint64_t allocated; /* bytes that posix_fallocate has added */
 };
 

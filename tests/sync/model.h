@@ -26,6 +26,12 @@
 #define MODEL_FOREIGN_GROUP 4000
 #define MODEL_NO_OWNER UINT32_MAX /* A listing then shows all metadata of a stored file. */
 
+/* The entries of an ACL for groups. */
+struct model_group_entries {
+    uint32_t named; /* a further group, or 0 */
+    uint8_t named_rights, owning_rights;
+};
+
 /* A regular file, as a user sees it. Each save has a content of its own, which is a number. */
 struct model_file {
     char path[MODEL_PATH_SIZE];
@@ -33,9 +39,10 @@ struct model_file {
     uint64_t size, mtime_ns;
     uint32_t mode, owner;
     bool is_durable;
-    /* Of a disk. An ACL lets one further user read and write, and grants the file's group nothing. */
+    /* Of a disk. A user's ACL lets one further user read and write, and grants the file's group nothing. */
     uint32_t group;
     bool has_acl;
+    struct model_group_entries acl;
 };
 
 struct model_listing {

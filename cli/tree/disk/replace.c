@@ -84,6 +84,16 @@ static int set_acl(int fd, uint32_t mode, const struct file_xattr *acl) {
     return error;
 }
 
+/* An entry of the ACL stands in for a group that this user cannot keep. The mode then shows the mask, and so equals the
+ * stored one. Linux ignores an ACL whose mask is empty. */
+static bool name_old_group(int fd, uint32_t mode, const struct file_xattr *old, gid_t group) {
+    uint8_t value[FS_ACL_MAX];
+    const uint32_t common = mode_for_other_group(mode, old) & S_IRWXO;
+    const struct file_xattr acl = {.value = value,
+                                   .size = fs_acl_name_group(old->value, old->size, mode, group, common, value)};
+    return (mode & S_IRWXG) && acl.size > 0 && set_acl(fd, mode, &acl) == 0;
+}
+
 static struct file_xattr acl_of(const struct file_metadata *m) {
     struct file_xattr acl;
     const bool has_acl = file_xattrs_find(m->xattrs, m->xattrs_size, XATTR_ACCESS_ACL, &acl);
@@ -111,16 +121,17 @@ static int inherit(const struct replaced_file *old, const struct stat *st, const
     }
 
     const uint32_t wanted = keeps_mode ? S_IFREG | (st->st_mode & ACCESSPERMS) : m->mode;
-    uint32_t mode = wanted;
     struct file_xattr acl = acl_of(keeps_acl ? was : m);
+    const uint32_t mode = owner_error != 0 ? mode_for_other_group(wanted, &acl) : wanted;
+    if (mode != wanted && !may_narrow) {
+        replace_leave_acl(m);
+        /* The next run would remove an ACL that differs from a stored one. */
+        return keeps_acl && name_old_group(fd, wanted, &acl, st->st_gid) ? 0 : REPLACE_FOREIGN_GROUP;
+    }
     if (owner_error != 0) {
-        mode = mode_for_other_group(wanted, &acl);
         acl.size = 0;
     }
     if (mode != wanted) {
-        if (!may_narrow) {
-            return REPLACE_FOREIGN_GROUP;
-        }
         cli_warning("%s: this user cannot keep its group, so it gets the mode %03o", old->path, mode & ACCESSPERMS);
     }
     const int error = set_acl(fd, mode, &acl);
