@@ -5,6 +5,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The words before a user's command. cmd.exe would run the content of an expanded variable, and PowerShell does not. */
+#ifdef _WIN32
+#define SYS_SHELL_WORDS "powershell.exe", "-NoProfile", "-NonInteractive", "-Command"
+#define SYS_HAS_PROCESS_GROUPS false
+#else
+#define SYS_SHELL_WORDS "/bin/sh", "-c"
+#define SYS_HAS_PROCESS_GROUPS true
+#endif
+
 /* Whether this much address space is free in one piece. */
 bool sys_can_map(uint64_t bytes);
 /* Tests whether the file system of a writable file can map it. Returns 0 or an errno. */

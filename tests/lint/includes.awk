@@ -82,7 +82,7 @@ BEGIN {
     allow("cli/jobs", "cli/tree/copy cli/coord")
     allow("cli/gateways/http", "node/base node/text")
     allow("cli/sync", "cli/tree/copy")
-    allow("cli/sync/twoway", "cli/sync")
+    allow("cli/sync/twoway", "cli/sync cli/status")
     allow("cli/sync/watch", "cli/sync/twoway cli/gateways/http")
     allow("cli/gateways/stop", "cli/term cli/proc")
     allow("cli/gateways/s3", "cli/gateways/http cli/gateways/stop cli/curl")
@@ -141,7 +141,7 @@ BEGIN {
     allow("tests/bench", "node/uv simnet cli/gateways/s3")
     may["node/store", "node/system"] = 1 # last, so that the logic above the store does not inherit it
 
-    foreign("^uv\\.h$", "node/system node/uv cli/lib cli/sync/watch cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/etcd/grpc cli/gateways/etcd cli/cmd/serve tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/system node/uv cli/lib cli/sync/twoway cli/sync/watch cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/etcd/grpc cli/gateways/etcd cli/cmd/serve tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^utf8proc\\.h$", "cli/tree/plan cli/tree/copy cli/gateways/etcd")
     foreign("^lmdb\\.h$", "node/store tests/unit")

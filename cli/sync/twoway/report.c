@@ -6,7 +6,7 @@
 #include "cli/term/format.h"
 #include "cli/term/shell_text.h"
 #include "cli/tree/copy/folder.h"
-#include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/status_internal.h"
 #include "crypto/check.h"
 #include "node/base/name_escape.h"
 #include "node/system/libc.h"
@@ -90,7 +90,7 @@ void report_step(struct two_way_pass *pass, const struct merge_item *item) {
 /* ---- problems ---------------------------------------------------------------------------------------------------- */
 
 /* A watcher retries the others in silence. */
-static const char *problem_of(const struct two_way_pass *pass, const struct merge_item *item) {
+const char *report_cause(const struct two_way_pass *pass, const struct merge_item *item) {
     const bool is_final = !pass->sync->params.watches && !options_of(pass)->dry_run;
     if (item->cause || item->error) {
         return item->cause ? item->cause : strerror(item->error);
@@ -128,9 +128,10 @@ void report_problems(struct two_way_pass *pass) {
     const bool is_dry = options_of(pass)->dry_run;
     struct two_way_counts *counts = &pass->counts;
     uint64_t held[SIDES] = {0};
+    status_note_problems(pass);
     EACH_ITEM(item, pass) {
         const bool is_open = item->state == ITEM_OPEN, is_file = !item_entry(item)->is_directory;
-        const char *problem = problem_of(pass, item);
+        const char *problem = report_cause(pass, item);
         if (problem) {
             (void)transfer_error(&pass->up, item->entry[SIDE_LOCAL] ? pass->up.from : pass->up.to,
                                  item_entry(item)->path, problem);
@@ -161,7 +162,7 @@ void report_problems(struct two_way_pass *pass) {
 
 /* ---- the summary ------------------------------------------------------------------------------------------------- */
 
-static bool is_conflict(const struct merge_item *item) {
+bool report_is_conflict(const struct merge_item *item) {
     const bool stays = item->state != ITEM_LEFT_OUT && !step_deletes(item->step);
     return stays && conflict_is_name(sys_base_name(item_entry(item)->path));
 }
@@ -182,7 +183,7 @@ static void print_json(const struct two_way_pass *last, bool is_up_to_date) {
              json_bool("up_to_date", is_up_to_date));
     json_open_array(json, "conflicts");
     EACH_ITEM(item, last) {
-        if (is_conflict(item)) {
+        if (report_is_conflict(item)) {
             JSON_PUT(json, json_text(NULL, escaped(shown_name(last, item, SIDE_LOCAL, shown), text)));
         }
     }
@@ -207,8 +208,8 @@ void report_summary(const struct two_way_pass *last, bool is_complete) {
         return;
     }
     EACH_ITEM(item, last) {
-        conflicts += is_conflict(item);
-        if (options->dry_run && is_conflict(item)) {
+        conflicts += report_is_conflict(item);
+        if (options->dry_run && report_is_conflict(item)) {
             format_planned("conflict", shown_name(last, item, SIDE_LOCAL, text));
         }
     }

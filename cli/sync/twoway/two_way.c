@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/status_internal.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
@@ -53,6 +53,7 @@ int two_way_open(const struct two_way_params *params, struct two_way **ret_sync)
                   errno == ENOENT ? "its parent directory does not exist; create that first" : strerror(errno));
         return CLI_FAILED;
     }
+    status_open(sync);
     if (!params->watches) {
         return CLI_DONE;
     }
@@ -65,6 +66,7 @@ int two_way_open(const struct two_way_params *params, struct two_way **ret_sync)
 
 void two_way_close(struct two_way *sync) {
     two_way_wait(sync);
+    status_close(sync);
     shoal_close(sync->spare);
     base_release(&sync->base);
     key_set_clear(&sync->failed_large);
@@ -163,6 +165,10 @@ int two_way_run_once(struct two_way *sync) {
         if (is_last && exit_code == CLI_DONE) {
             report_problems(pass);
         }
+        status_end_pass(pass, exit_code);
+        if (is_last) {
+            attention_publish(pass);
+        }
         add_counts(&sync->counts, pass);
         if (is_last && (pass->merge.items || sync->counts.passes > 1)) {
             report_summary(pass, exit_code == CLI_DONE);
@@ -204,9 +210,10 @@ static void *large_pass_main(void *ctx) {
     struct two_way_pass *pass = ctx;
     struct two_way *sync = pass->sync;
     CHECK(pthread_mutex_lock(&sync->mutex) == 0);
-    (void)pass_run_batches(pass); /* The next pass finds what is left. */
+    const int exit_code = pass_run_batches(pass); /* The next pass finds what is left. */
     pass_tidy(pass);
     report_problems(pass);
+    status_end_pass(pass, exit_code);
     note_copies(pass);
     EACH_ITEM(item, pass) {
         if (!key_set_has(&pass->claimed, item->key)) {
@@ -390,6 +397,7 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     } else {
         fail_paths(hooks);
     }
+    status_end_pass(pass, exit_code);
     note_copies(pass);
     hooks->counts.copied += pass->counts.stored + pass->counts.fetched;
     hooks->counts.bytes += pass->counts.size;

@@ -2,6 +2,7 @@
 #include <poll.h>
 
 #include "cli/sync/watch/internal.h"
+#include "cli/sync/twoway/status.h"
 #include "cli/term/connect.h"
 #include "cli/term/interrupt.h"
 #include "crypto/errors.h"
@@ -96,6 +97,10 @@ int follow_folder(struct mirror *mirror, const struct tree *folder) {
         if (mirror->two_way && f.status == SHOAL_ERR_AUTH) {
             exit_code = cli_exit_of(f.status); /* Its supervisor restarts it, with a new login if there is one. */
         }
+    }
+    const bool is_refused = f.status == SHOAL_ERR_AUTH || f.status == SHOAL_ERR_DENIED;
+    if (mirror->two_way && exit_code != CLI_DONE && is_refused) {
+        status_note_stop(mirror->two_way, SYNC_LOGIN, exit_code);
     }
     shoal_close(f.shoal);
     return exit_code;

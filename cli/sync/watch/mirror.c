@@ -7,6 +7,7 @@
 
 #include "cli/gateways/http/metrics_server.h"
 #include "cli/sync/watch/internal.h"
+#include "cli/sync/twoway/status.h"
 #include "cli/bucket/keys.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
@@ -272,6 +273,9 @@ void mirror_close(struct mirror *mirror) {
 
 static void follow(struct mirror *mirror, const struct tree *tree) {
     const int exit_code = tree->swarm ? follow_folder(mirror, tree) : follow_directory(mirror, tree);
+    if (exit_code != CLI_DONE && mirror->two_way) {
+        status_note_stop(mirror->two_way, SYNC_ERROR, exit_code);
+    }
     if (exit_code != CLI_DONE) {
         (void)mirror_lock(mirror);
         mirror->exit_code = exit_code;
@@ -336,7 +340,7 @@ static void run_threads(struct mirror *mirror, int interrupt_fd, const struct sy
     }
 }
 
-static int run_until_stopped(struct mirror *mirror, const char *metrics_listen) {
+static int run_until_stopped(struct mirror *mirror, const struct mirror_options *options) {
     struct interrupt interrupt;
     struct sys_waker stop, work;
     if (!sys_waker_open(&stop) || !sys_waker_open(&work)) {
@@ -346,8 +350,10 @@ static int run_until_stopped(struct mirror *mirror, const char *metrics_listen) 
     }
     mirror->stop_fd = stop.fd;
     interrupt_open(&interrupt);
-    if (!metrics_listen || mirror_metrics_open(mirror, metrics_listen)) {
+    if (!options->metrics_listen || mirror_metrics_open(mirror, options->metrics_listen)) {
+        struct attention *attention = attention_start(mirror->two_way, options->notify, interrupt.fd);
         run_threads(mirror, interrupt.fd, &stop, &work);
+        attention_stop(attention, mirror->exit_code);
     } else {
         mirror->exit_code = CLI_FAILED;
     }
@@ -368,7 +374,7 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
     }
     int exit_code = mirror_open(&mirror, options, tree, source, target);
     if (exit_code == CLI_DONE) {
-        exit_code = run_until_stopped(&mirror, options->metrics_listen);
+        exit_code = run_until_stopped(&mirror, options);
     }
     mirror_close(&mirror);
     return exit_code;

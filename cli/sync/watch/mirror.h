@@ -9,6 +9,7 @@ struct mirror_options {
     bool hold, no_hold, restore_held;
     uint64_t rescan_ms;         /* 0: the default */
     const char *metrics_listen; /* or NULL */
+    const char *notify;         /* or NULL */
     bool has_source_id;
     struct shoal_digest source_id;
 };

@@ -30,6 +30,8 @@ const struct cli_option mirror_option_table[] = {
     {"rescan", 0, "TIME", "Compare everything this often, with --watch (default 1h).",
      CLI_DURATION(struct mirror_options, rescan_ms, RESCAN_MIN_MS, INT64_MAX),
      .refusal = "sync: --rescan '{value}' is not a time of at least 1s, such as 10m"},
+    {"notify", 0, "COMMAND", "Run this when a two-way watcher begins or ceases to need attention.",
+     CLI_TEXT(struct mirror_options, notify)},
     {"metrics-listen", 0, "ADDRESS", "Serve the lag of --watch at http://HOST:PORT" METRICS_SERVER_PATH ".",
      CLI_TEXT(struct mirror_options, metrics_listen)},
     {"source-id", 0, "ID", "Copy only from the swarm with this id, with --watch (default: that of the last run).",
@@ -52,6 +54,9 @@ int mirror_check_options(struct cli_args *args, const struct mirror_options *opt
     if (options->restore_held && (!options->two_way || options->watch || cli_given(args, "allow-empty no-hold"))) {
         return cli_refuse(args,
                           "sync: --restore-held requires --two-way, without --watch, --allow-empty and --no-hold");
+    }
+    if (options->notify && !(options->two_way && options->watch)) {
+        return cli_refuse(args, "sync: --notify requires --two-way and --watch");
     }
     if (options->watch) {
         return cli_check_options(args, "with --watch", cli_given(args, "dry-run at json"), 0);

@@ -1,0 +1,44 @@
+/* The status of a directory, as the passes keep it. All of this does nothing in a dry run, and never fails a sync. */
+#ifndef SHOAL_TWOWAY_STATUS_INTERNAL_H
+#define SHOAL_TWOWAY_STATUS_INTERNAL_H
+
+#include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/status.h"
+
+struct sys_waker;
+
+/* status.c. The callers with a pass hold the mutex of the sync. */
+void status_open(struct two_way *sync);
+void status_close(struct two_way *sync);
+void status_note_progress(const struct two_way_pass *pass); /* before each batch */
+void status_note_problems(struct two_way_pass *pass);       /* before their causes are printed and cleared */
+void status_end_pass(const struct two_way_pass *pass, int exit_code);
+
+struct status_news {
+    struct sync_summary summary;
+    uint64_t paths; /* changes with the set of conflicts and notices */
+    bool knows_paths;
+    uint64_t id; /* of the directory; 0: it has no home yet */
+};
+/* Returns false until a pass has ended. Each later change wakes the waker, which may be NULL. */
+bool status_get(struct two_way *sync, struct status_news *out);
+void status_set_waker(struct two_way *sync, const struct sys_waker *waker);
+bool status_read(const char *directory, struct sync_summary *out); /* from its file */
+
+/* notices.c. The first records that `path` was edited here while another machine renamed it to `new_path`, and prints a
+ * warning. The next home_save stores the notice. It needs attention while the directory has both files. */
+void notice_rename(struct two_way *sync, const char *path, const char *new_path);
+typedef void notice_visitor(void *ctx, const char *path, const char *new_path);
+void notice_each(struct two_way *sync, notice_visitor *visit, void *ctx); /* between home_enter and home_leave */
+
+/* report.c */
+const char *report_cause(const struct two_way_pass *pass, const struct merge_item *item); /* or NULL */
+bool report_is_conflict(const struct merge_item *item);
+
+/* attention.c: stores the summary of a single run in the swarm. */
+void attention_publish(const struct two_way_pass *last);
+
+/* recall.c: stores the folder and the swarm in the home, unless it has them. */
+bool recall_save(const struct two_way *sync);
+
+#endif
