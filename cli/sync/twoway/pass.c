@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cli/term/interrupt.h"
-#include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/status_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -347,6 +347,7 @@ int pass_run_batches(struct two_way_pass *pass) {
     const bool takes_large = pass->is_large || !pass->sync->params.watches;
     const struct batch_limits limits = {BATCH_FILES, BATCH_BYTES, takes_large ? UINT64_MAX : LARGE_SIZE};
     for (bool has_more = true; has_more;) {
+        status_note_progress(pass);
         has_more = merge_admit(&pass->merge, limits);
         allow_other_passes(pass, true);
         const int exit_code = read_contents(pass);
