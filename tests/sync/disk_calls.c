@@ -583,6 +583,10 @@ REPLACE(struct dirent *, readdir, DIR *directory) {
     return &f->entry;
 }
 
+REPLACE(int, dirfd, DIR *directory) {
+    return FIRST_FD + (int)((struct open_file *)directory - disk->fds);
+}
+
 REPLACE(int, closedir, DIR *directory) {
     ((struct open_file *)directory)->node = NULL;
     return 0;

@@ -149,7 +149,7 @@ static int write_link(struct file_fetch *f) {
 static int inherit_access(const struct file_fetch *f, struct file_metadata *metadata) {
     char path[2 * PATH_MAX];
     (void)snprintf(path, sizeof(path), "%s/%s", f->pass->up.from, f->stored->path);
-    const struct replaced_file old = {f->parent, f->name, path, f->item->mode == f->item->local_mode, true};
+    const struct replaced_file old = {f->parent, f->name, path, f->item->mode == f->item->local_mode, true, false};
     return replace_inherit(&old, f->temp.fd, metadata);
 }
 

@@ -7,12 +7,10 @@
 #include <string.h>
 
 #include "cli/tree/copy/directory_internal.h"
+#include "cli/tree/copy/folder.h"
 #include "cli/tree/disk/live_files.h"
 #include "cli/tree/disk/metadata_io.h"
-#include "cli/tree/list/remote_index.h"
-#include "cli/tree/copy/remote_records.h"
 #include "cli/tree/list/scan.h"
-#include "cli/tree/copy/sse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/system/system.h"
@@ -141,12 +139,12 @@ int directory_compare(const struct tree_side *side, struct tree_entries *local, 
     struct tree_options *options = side->transfer->options;
     const struct scan_params scan = scan_params_of(side);
     if (!side->tree->is_scratch) {
-        scan_secrets(&scan, local, stored);
+        scan_secrets(&scan, local);
     }
     for (size_t i = 0; is_source(side) && i < local->count; i++) {
         metadata_fit(&local->all[i]->metadata, &options->pairs);
     }
-    scan_digests(&scan, local, stored, &options->filter, &options->plan);
+    scan_digests(&scan, local, &options->plan);
     if (!options->plan.checksum) {
         TRY(remote_records_find_composed(side->transfer, stored, local));
     }

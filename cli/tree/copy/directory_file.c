@@ -13,7 +13,6 @@
 #include "crypto/errors.h"
 #include "node/system/file_tree.h"
 #include "node/system/kernel.h"
-#include "node/system/libc.h"
 #include "node/system/system.h"
 
 struct file_restoring {
@@ -175,8 +174,8 @@ static bool starts_private(const struct file_restoring *f, bool had_mode) {
 static int inherit_access(struct file_restoring *f) {
     char path[2 * PATH_MAX];
     (void)snprintf(path, sizeof(path), "%s/%s", f->tree->transfer->to, f->entry->path);
-    const struct replaced_file old = {.directory = f->parent, .name = f->base, .path = path};
-    const int error = replace_inherit_or_refuse(&old, f->temp.fd, &f->source.metadata);
+    const struct replaced_file old = {.directory = f->parent, .name = f->base, .path = path, .restores_mode = true};
+    const int error = replace_inherit(&old, f->temp.fd, &f->source.metadata);
     if (error == REPLACE_FOREIGN_GROUP) {
         return fail(f, "not replaced: this user cannot keep its group, and the stored mode would open it to other "
                        "users; change its group, or move it away");

@@ -2,7 +2,6 @@
  *
  *   unlock and create directories -> files -> hard links -> syncfs -> delete, swap -> directory metadata -> syncfs
  *   -> new spellings */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -16,8 +15,6 @@
 #include "cli/tree/copy/last_copy.h"
 #include "cli/tree/disk/metadata_io.h"
 #include "cli/tree/copy/omissions.h"
-#include "cli/tree/list/remote_index.h"
-#include "cli/tree/copy/remote_records.h"
 #include "cli/tree/list/scan.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -47,10 +44,7 @@ static int at_parent(const struct tree_restoring *r, const char *path,
     if (parent < 0) {
         return errno;
     }
-    int error = 0;
-    if (call(parent, base, entry) != 0) {
-        error = errno;
-    }
+    const int error = call(parent, base, entry) == 0 ? 0 : errno;
     sys_close(parent);
     return error;
 }
@@ -81,10 +75,7 @@ static int change_mode(const struct tree_restoring *r, const struct tree_entry *
     if (fd < 0) {
         return errno;
     }
-    int error = 0;
-    if (fchmod(fd, mode & ALLPERMS) != 0) {
-        error = errno;
-    }
+    const int error = fchmod(fd, mode & ALLPERMS) == 0 ? 0 : errno;
     sys_close(fd);
     return error;
 }
@@ -463,17 +454,13 @@ static bool is_blank_root(const struct transfer *t) {
     if (t->destination.all[0]->metadata.mode & S_ISVTX) {
         return false;
     }
-    DIR *directory = opendir(t->to);
-    if (!directory) {
-        return false;
+    struct tree_entries names = {0};
+    bool is_blank = scan_names(t->target_side.root, &names) == 0;
+    for (size_t i = 1; is_blank && i < names.count; i++) {
+        const char *name = names.all[i]->path;
+        is_blank = strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || clutter_is_name(name);
     }
-
-    bool is_blank = true;
-    for (const struct dirent *entry; is_blank && (entry = readdir(directory)) != NULL;) {
-        is_blank =
-            strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 || clutter_is_name(entry->d_name);
-    }
-    (void)closedir(directory);
+    entries_release(&names);
     return is_blank;
 }
 

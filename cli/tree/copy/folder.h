@@ -2,6 +2,7 @@
 #ifndef SHOAL_TREE_FOLDER_H
 #define SHOAL_TREE_FOLDER_H
 
+#include "cli/bucket/description.h"
 #include "cli/tree/copy/reuse.h"
 
 /* folder.c */
@@ -26,6 +27,24 @@ int folder_prepare_bucket(const struct transfer *t);
 /* folder_bucket.c: creates the target's bucket with the source's key id, if it is new. */
 int folder_create_encrypted(struct tree_options *options, const struct tree_side *from, const struct tree_side *to,
                             bool *ret_is_new);
+
+/* new_bucket.c: the first is for a bucket that the run has just created. The second is for a listed target, whose
+ * bucket the first put may create. It prints no error. */
+void new_bucket_note(const struct tree_options *options, const struct bucket_description *bucket);
+void new_bucket_note_if_missing(const struct transfer *t);
+
+/* remote_records.c: fetches the metadata that listings leave out: of directories, hard links, and the entries that are
+ * also in `local`. Prints errors and returns an exit code. */
+int remote_records_load(struct transfer *t, struct tree_entries *entries, const struct tree_entries *local);
+/* Sets `is_composed`, which a listing lacks, where a local copy with a rounded time has another digest. */
+int remote_records_find_composed(struct transfer *t, const struct tree_entries *entries,
+                                 const struct tree_entries *local);
+
+/* sse.c: as scan_digests, for objects with server-side encryption. A local file with equal content gets their `digest`.
+ */
+int sse_compare(struct transfer *t, int root, struct tree_entries *local, const struct tree_entries *stored);
+/* Returns false if the folder that is the target certainly has no such object. */
+bool sse_may_be_replaced(struct transfer *t);
 
 /* folder_compare.c: sets `hints.is_equal` in a source that is no directory. */
 int folder_compare(struct transfer *t);

@@ -7,7 +7,6 @@
 #include "cli/bucket/keys.h"
 #include "cli/term/fs_call.h"
 #include "cli/tree/copy/folder.h"
-#include "cli/tree/copy/new_bucket.h"
 #include "crypto/errors.h"
 #include "node/system/system.h"
 
@@ -172,7 +171,7 @@ static bool covers_bucket(const struct tree_side *side) {
 static bool is_due(const struct transfer *t) {
     const struct tree_bucket *state = &t->options->bucket;
     const bool is_one_swarm = t->source_side.tree->swarm == t->target_side.tree->swarm;
-    if (!state->target || (is_one_swarm && strncmp(t->from, t->to, strcspn(t->from, "/") + 1) == 0)) {
+    if (!state->target || (is_one_swarm && folder_is_one_bucket(t))) {
         return false;
     }
     if (t->is_partial && sys_boot_ms() < state->due_ms) {
@@ -181,7 +180,7 @@ static bool is_due(const struct transfer *t) {
     return state->updates || (covers_bucket(&t->source_side) && covers_bucket(&t->target_side));
 }
 
-static int compare_buckets(const struct transfer *t) {
+int folder_prepare_bucket(const struct transfer *t) {
     struct bucket_check check = {.options = t->options};
     if (!is_due(t)) {
         return CLI_DONE;
@@ -202,10 +201,4 @@ static int compare_buckets(const struct transfer *t) {
     }
     release_buckets(&check);
     return rc;
-}
-
-int folder_prepare_bucket(const struct transfer *t) {
-    TRY(compare_buckets(t));
-    new_bucket_note_if_missing(t);
-    return CLI_DONE;
 }

@@ -101,7 +101,7 @@ static int find_key_id(const struct tree_side *side, struct shoal_key_id *out, b
     return bucket_keys_find_id(side->shoal, folder_bucket(side->tree->root, bucket), out, ret_is_encrypted);
 }
 
-static int check_keys(const struct transfer *t) {
+int folder_check_pair(const struct transfer *t) {
     const struct cli_args *source = t->source_side.tree->swarm;
     struct shoal_key_id from, to;
     bool is_encrypted;
@@ -118,11 +118,6 @@ static int check_keys(const struct transfer *t) {
               "this command again",
               t->options->command, t->from, t->to);
     return CLI_FAILED;
-}
-
-int folder_check_pair(const struct transfer *t) {
-    TRY(check_keys(t));
-    return folder_prepare_bucket(t);
 }
 
 int tree_pair_folders(struct tree_options *options, struct tree *source, struct tree *target) {

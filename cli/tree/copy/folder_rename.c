@@ -22,16 +22,11 @@ static bool new_names_fit(const struct transfer *transfer) {
 /* Whether the whole of a directory moves to another one in the same bucket. */
 static bool may_be_rename(const struct transfer *transfer) {
     const struct tree_options *options = transfer->options;
-    const size_t bucket = strcspn(transfer->from, "/") + 1;
     if (options->plan.direction != PLAN_MOVE || options->filter.count > 0 || options->dry_run) {
         return false;
     }
-    if (strncmp(transfer->from, transfer->to, bucket) != 0) {
-        return false;
-    }
-
-    const bool names_bucket = transfer->from[bucket] == '\0' || transfer->to[bucket] == '\0';
-    return !names_bucket && new_names_fit(transfer);
+    const bool names_bucket = folder_is_bucket(transfer->from) || folder_is_bucket(transfer->to);
+    return folder_is_one_bucket(transfer) && !names_bucket && new_names_fit(transfer);
 }
 
 int folder_try_rename(struct transfer *t) {

@@ -6,13 +6,10 @@
 
 #include "cli/bucket/keys.h"
 #include "cli/tree/plan/file_access.h"
-#include "cli/tree/copy/directory_internal.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/tree/plan/origins.h"
 #include "cli/tree/list/remote_index.h"
-#include "cli/tree/copy/remote_records.h"
-#include "cli/tree/copy/sse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/name_escape.h"
@@ -425,6 +422,8 @@ int folder_examine(struct transfer *t) {
         return folder_try_rename(t);
     }
     TRY(folder_check_pair(t));
+    TRY(folder_prepare_bucket(t));
+    new_bucket_note_if_missing(t);
     plan->stages = false;
     if (plan->delete_extra && changes_a_type(t)) {
         TRY(folder_find_layout(t->target_side.tree, &plan->stages));

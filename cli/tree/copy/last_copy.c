@@ -11,6 +11,7 @@
 #include "cli/term/name_args.h"
 #include "cli/term/shell_text.h"
 #include "cli/tree/disk/digest_file.h"
+#include "cli/tree/list/scan.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
@@ -86,19 +87,13 @@ done:
 static bool is_equal_entry(const struct transfer *t, const struct tree_entry *entry, const struct tree_entry *local) {
     struct shoal_file stored = {.name = entry->name, .size = entry->size, .version = entry->version};
     const int root = t->target_side.root;
-    char target[PATH_MAX];
     struct digest digest;
     memcpy(stored.digest.bytes, entry->digest.bytes, sizeof(stored.digest.bytes));
     if (!S_ISLNK(local->metadata.mode)) {
         return is_equal_file(t->source_side.shoal, &stored,
                              safe_open(root, local->path, O_RDONLY | O_NONBLOCK | O_NOCTTY));
     }
-    const ssize_t size = safe_read_link(root, local->path, target, sizeof(target));
-    if (size < 0) {
-        return false;
-    }
-    digest_bytes((const uint8_t *)target, (size_t)size, &digest);
-    return has_digest(&stored, &digest);
+    return scan_digest(root, local, &digest) && has_digest(&stored, &digest);
 }
 
 /* ---- the checks -------------------------------------------------------------------------------------------------- */

@@ -1,6 +1,4 @@
-/* See new_bucket.h. */
-#include "cli/tree/copy/new_bucket.h"
-
+/* The note of `sync` on how long a bucket that it creates keeps old versions. It appears only on a terminal. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +20,7 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/system/disk.h"
 #include "node/system/file_tree.h"
 #include "node/system/libc.h"
@@ -46,12 +46,6 @@ static int output_fail_errno(struct output *o) {
     return output_fail(o, rc, "%s: %s", o->path, strerror(errno));
 }
 
-/* The directory part with its slash, "" for the current directory. */
-static int directory_size(const char *path) {
-    const char *slash = strrchr(path, '/');
-    return !slash ? 0 : (int)(slash - path) + 1;
-}
-
 static int output_set_path(struct output *o, const char *path, const char *base) {
     struct stat st;
     bool is_directory = stat(path, &st) == 0 && S_ISDIR(st.st_mode);
@@ -73,13 +67,9 @@ static mode_t less_umask(mode_t mode) {
     return mode & ~mask;
 }
 
-static const char *base_name(const struct output *o) {
-    return o->path + directory_size(o->path);
-}
-
 static int open_directory(struct output *o, const struct node_guard *guard) {
     char directory[PATH_MAX + 1];
-    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
+    (void)snprintf(directory, sizeof(directory), "%.*s.", (int)(sys_base_name(o->path) - o->path), o->path);
     o->directory = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (o->directory < 0 && errno == ENOENT) {
         return output_fail(o, ERR_IO,
@@ -105,7 +95,7 @@ static bool has_limit(const struct output *o, enum volume_limit limit) {
 
 static int set_permissions(struct output *o, bool replaces) {
     if (replaces) {
-        const struct replaced_file old = {.directory = o->directory, .name = base_name(o), .path = o->path};
+        const struct replaced_file old = {.directory = o->directory, .name = sys_base_name(o->path), .path = o->path};
         errno = replace_inherit(&old, o->fd, &(struct file_metadata){0});
     } else {
         errno = fchmod(o->fd, less_umask(0666)) == 0 ? 0 : errno;
@@ -116,14 +106,8 @@ static int set_permissions(struct output *o, bool replaces) {
     return 0;
 }
 
-static DIR *list_directory(const struct output *o) {
-    char directory[PATH_MAX + 1];
-    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
-    return opendir(directory);
-}
-
 static void remove_abandoned(const struct output *o) {
-    DIR *listing = list_directory(o);
+    DIR *listing = safe_open_listing(o->directory, "");
     if (!listing) {
         return;
     }
@@ -135,22 +119,19 @@ static void remove_abandoned(const struct output *o) {
 }
 
 static int open_temp(struct output *o, bool replaces, const struct node_guard *guard) {
-    int rc = open_directory(o, guard);
-    if (rc != 0) {
-        goto done;
-    }
+    TRY(open_directory(o, guard));
     errno = temp_file_open(&o->temp, o->directory, UNFINISHED_MODE);
     o->fd = o->temp.fd;
     if (o->fd < 0) {
-        rc = output_fail_errno(o);
-        goto done;
+        return output_fail_errno(o);
     }
     if (o->temp.is_named) {
         remove_abandoned(o);
     }
-    rc = set_permissions(o, replaces);
+    return set_permissions(o, replaces);
+}
 
-done:
+static int abandon_if_failed(struct output *o, int rc) {
     if (rc != 0) {
         output_abandon(o);
     }
@@ -167,7 +148,7 @@ static void output_clear(struct output *o) {
  * refers to.
  */
 static int descriptor_of(const char *path) {
-    static const char prefix[] = "/dev/fd/";
+    const char *number = after_prefix(path, "/dev/fd/");
     uint64_t fd;
 
     if (strcmp(path, "-") == 0 || strcmp(path, "/dev/stdout") == 0) {
@@ -176,10 +157,7 @@ static int descriptor_of(const char *path) {
     if (strcmp(path, "/dev/stderr") == 0) {
         return STDERR_FILENO;
     }
-    if (strncmp(path, prefix, sizeof(prefix) - 1) != 0) {
-        return -1;
-    }
-    if (parse_count(path + sizeof(prefix) - 1, 0, INT_MAX, &fd) != 0) {
+    if (!number || parse_count(number, 0, INT_MAX, &fd) != 0) {
         return -1;
     }
     return (int)fd;
@@ -286,7 +264,7 @@ int output_open(struct output *o, const char *path, const char *base, const stru
     TRY(output_set_path(o, path, base));
     bool exists = stat(o->path, &st) == 0;
     if (!exists || S_ISREG(st.st_mode)) {
-        return open_temp(o, exists, guard);
+        return abandon_if_failed(o, open_temp(o, exists, guard));
     }
     o->fd = open(o->path, O_WRONLY | O_CLOEXEC);
     if (o->fd < 0) {
@@ -299,7 +277,7 @@ int output_open(struct output *o, const char *path, const char *base, const stru
  * takes space, so errors are ignored. */
 static void remove_other_parts(const struct output *o, size_t tag_size) {
     size_t size = strlen(o->part), suffix = size - strlen(PART_SUFFIX);
-    DIR *listing = list_directory(o);
+    DIR *listing = safe_open_listing(o->directory, "");
     if (!listing) {
         return;
     }
@@ -320,9 +298,9 @@ static void name_part(struct output *o, const char *tag) {
     char stem[HEX_SIZE(PART_STEM_DIGEST_SIZE)];
     struct digest digest;
     long name_max = fpathconf(o->directory, _PC_NAME_MAX);
-    int size = snprintf(o->part, sizeof(o->part), "%s.%s" PART_SUFFIX, base_name(o), tag);
+    int size = snprintf(o->part, sizeof(o->part), "%s.%s" PART_SUFFIX, sys_base_name(o->path), tag);
     if (size > NAME_MAX || (name_max > 0 && size > name_max)) {
-        digest_of(base_name(o), strlen(base_name(o)), &digest);
+        digest_of(sys_base_name(o->path), strlen(sys_base_name(o->path)), &digest);
         hex_encode(digest.bytes, PART_STEM_DIGEST_SIZE, stem);
         (void)snprintf(o->part, sizeof(o->part), "%s.%s" PART_SUFFIX, stem, tag);
     }
@@ -348,12 +326,7 @@ int output_resume(struct output *o, const char *path, const char *base, const st
     if (descriptor_of(path) >= 0 || (replaces && !S_ISREG(replaced.st_mode))) {
         return output_fail(o, ERR_INVALID, "%s: --resume needs a regular file as its destination", path);
     }
-    const int rc = open_part(o, guard, tag);
-    if (rc != 0) {
-        output_abandon(o);
-        return rc;
-    }
-
+    TRY(abandon_if_failed(o, open_part(o, guard, tag)));
     remove_other_parts(o, strlen(tag));
     *ret_size = (uint64_t)lseek(o->fd, 0, SEEK_END);
     if (lseek(o->fd, 0, SEEK_SET) != 0) {
@@ -427,13 +400,13 @@ static int publish_file(struct output *o) {
         return errno;
     }
     struct stat st;
-    if (o->no_clobber && fstatat(o->directory, base_name(o), &st, AT_SYMLINK_NOFOLLOW) == 0) {
+    if (o->no_clobber && fstatat(o->directory, sys_base_name(o->path), &st, AT_SYMLINK_NOFOLLOW) == 0) {
         return EEXIST;
     }
     if (o->part[0] == '\0') {
-        return temp_file_commit(&o->temp, o->temp.directory, base_name(o));
+        return temp_file_commit(&o->temp, o->temp.directory, sys_base_name(o->path));
     }
-    if (renameat(o->directory, o->part, o->directory, base_name(o)) != 0) {
+    if (renameat(o->directory, o->part, o->directory, sys_base_name(o->path)) != 0) {
         return errno;
     }
     return 0;
@@ -446,23 +419,16 @@ static int commit_file(struct output *o) {
         return errno;
     }
     int error = publish_file(o);
-    if (error != 0) {
-        goto done;
+    if (error == 0) {
+        const int directory = openat(o->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (directory >= 0 && fsync(directory) != 0) {
+            error = errno;
+        }
+        if (directory < 0 && !sys_sync_file_system(file)) {
+            error = errno;
+        }
+        sys_close(directory);
     }
-
-    const int directory = openat(o->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rc;
-    if (directory >= 0) {
-        rc = fsync(directory);
-    } else {
-        rc = sys_sync_file_system(file) ? 0 : -1;
-    }
-    if (rc != 0) {
-        error = errno;
-    }
-    sys_close(directory);
-
-done:
     close(file);
     return error;
 }

@@ -77,13 +77,12 @@ void receipt_print_stored(const struct receipt *r, const char *verb, const char 
             SHELL_WORD(place), r->is_new_bucket ? " (a new bucket)" : "");
     if (r->replaced > 0) {
         fprintf(stderr, "; replaced %s%" PRIu64, r->unknown > 0 ? "at least " : "", r->replaced);
+        print_undo(r, place, back);
     } else {
         fputs(r->unknown == 0 ? "; replaced none" : "; replaced files were not counted", stderr);
-    }
-    if (r->replaced > 0) {
-        print_undo(r, place, back);
-    } else if (back) {
-        fprintf(stderr, "; to undo: %s", back);
+        if (back) {
+            fprintf(stderr, "; to undo: %s", back);
+        }
     }
     fputc('\n', stderr);
 }

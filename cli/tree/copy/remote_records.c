@@ -1,5 +1,5 @@
-/* See remote_records.h. */
-#include "cli/tree/copy/remote_records.h"
+/* The facts about stored entries that their listing leaves out. */
+#include "cli/tree/copy/folder.h"
 
 /* A version that was replaced since the listing keeps its incomplete metadata, and so counts as changed. */
 static int load_record(void *ctx, struct pool_worker *worker, void *job) {
@@ -12,12 +12,7 @@ static int load_record(void *ctx, struct pool_worker *worker, void *job) {
     if (rc == 0) {
         metadata_decode(&file->attributes, &entry->metadata);
     }
-    int exit_code = CLI_DONE;
-    if (rc != SHOAL_ERR_NOT_FOUND) {
-        exit_code = cli_report(op, rc);
-    }
-    shoal_op_free(op);
-    return exit_code;
+    return cli_end_lookup(op, rc);
 }
 
 int remote_records_load(struct transfer *t, struct tree_entries *entries, const struct tree_entries *local) {

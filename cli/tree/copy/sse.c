@@ -1,16 +1,13 @@
-/* Compares local files with objects that have server-side encryption, by their ETags. */
-#include "cli/tree/copy/sse.h"
-
+/* Compares local files with objects that have server-side encryption. Their digests are those of the ciphertext, so
+ * they are compared by their ETags, which needs no key. That of SSE-C equals no content. */
 #include <fcntl.h>
 #include <limits.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "cli/bucket/keys.h"
+#include "cli/tree/copy/folder.h"
 #include "cli/tree/disk/safe_path.h"
-#include "cli/tree/copy/worker_pool.h"
-#include "crypto/check.h"
+#include "cli/tree/list/scan.h"
 #include "node/base/s3_parts.h"
 #include "node/base/s3_record.h"
 #include "node/system/system.h"
@@ -55,16 +52,8 @@ static bool has_etag(int root, const struct tree_entry *entry, uint8_t block[UPL
         return false;
     }
 
-    bool matches = false;
-    if (s3_etag_check_init(&check, object.layout) != 0) {
-        goto done;
-    }
-    if (!add_content(root, entry, block, &check)) {
-        goto done;
-    }
-    matches = s3_etag_check_matches(&check, object.md5);
-
-done:
+    const bool is_read = s3_etag_check_init(&check, object.layout) == 0 && add_content(root, entry, block, &check);
+    const bool matches = is_read && s3_etag_check_matches(&check, object.md5);
     s3_etag_check_release(&check);
     return matches;
 }
@@ -83,17 +72,11 @@ static int compare_entry(void *ctx, struct pool_worker *worker, void *job) {
         entry->has_digest = true;
         entry->digest = other->digest;
     }
-    int exit_code = CLI_DONE;
-    if (rc != SHOAL_ERR_NOT_FOUND) {
-        exit_code = cli_report(op, rc);
-    }
-    shoal_op_free(op);
-    return exit_code;
+    return cli_end_lookup(op, rc);
 }
 
 int sse_compare(struct transfer *t, int root, struct tree_entries *local, const struct tree_entries *stored) {
     struct tree_options *options = t->options;
-    const bool stores = options->plan.direction == PLAN_STORE;
     struct sse_comparison c = {.root = root, .stored = stored};
     transfer_start_pool(t, compare_entry, &c);
     for (size_t i = 0; i < stored->count; i++) {
@@ -105,16 +88,7 @@ int sse_compare(struct transfer *t, int root, struct tree_entries *local, const 
         }
 
         struct tree_entry *entry = entries_find(local, other->path, false);
-        if (!entry || entry->state != ENTRY_PRESENT) {
-            continue;
-        }
-        if (!plan_compares_digests(stores ? entry : other, stores ? other : entry, &options->plan)) {
-            continue;
-        }
-        if (filter_judge(&options->filter, entry_stored_path(entry), false) != FILTER_TAKEN) {
-            continue;
-        }
-        if (!pool_submit(&t->pool, entry)) {
+        if (scan_compares_content(entry, other, &options->filter, &options->plan) && !pool_submit(&t->pool, entry)) {
             break;
         }
     }

@@ -1,7 +1,6 @@
 /* The steps that all transfers of trees share: planning, running actions on workers, and reporting. */
 #include "cli/tree/copy/transfer.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>

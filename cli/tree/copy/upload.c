@@ -9,7 +9,6 @@
 
 #include "cli/term/format.h"
 #include "cli/tree/disk/metadata_io.h"
-#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 
@@ -142,10 +141,6 @@ static bool reads_the_same(struct upload *u, const struct upload_reader *first) 
     return again.total == first->total && again.checksum == first->checksum;
 }
 
-static bool same_time(const struct timespec *a, const struct timespec *b) {
-    return a->tv_sec == b->tv_sec && a->tv_nsec == b->tv_nsec;
-}
-
 static bool was_renamed(const struct upload *u) {
     struct stat st;
     return u->in_tree && lstat(u->path, &st) != 0 && errno == ENOENT;
@@ -172,8 +167,9 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
     }
 
     bool is_ctime_explained = st.st_nlink != was->st_nlink || st.st_mode != was->st_mode;
-    const bool hides_write = !is_ctime_explained && !same_time(&st.st_ctim, &was->st_ctim) && !was_renamed(u);
-    if (st.st_size != was->st_size || !same_time(&st.st_mtim, &was->st_mtim) || hides_write) {
+    const bool has_new_ctime = metadata_time_of(&st.st_ctim) != metadata_time_of(&was->st_ctim);
+    const bool hides_write = !is_ctime_explained && has_new_ctime && !was_renamed(u);
+    if (st.st_size != was->st_size || metadata_time_of(&st.st_mtim) != metadata_time_of(&was->st_mtim) || hides_write) {
         return "it was changed while it was read, so it is not stored; retry";
     }
     if (was->st_size == 0 && reader->total > 0 && reader->total == reader->limit) {
@@ -369,19 +365,16 @@ int upload_send_block(struct upload *u, const struct shoal_change_options *optio
     return exit_code;
 }
 
-/* The caller releases `space` in any case. */
-static int encode_options(struct upload *u, struct buf *space, struct shoal_change_options *out) {
-    *out = u->options;
-    out->size = sizeof(*out);
-    buf_init(space, SHOAL_ATTRIBUTES_MAX);
-    return upload_describe(u, space, &out->attributes);
-}
-
-int upload_run(struct upload *u) {
-    struct shoal_change_options options;
+/* Without `block_size`, it sends the content of `fd`. */
+static int describe_and_send(struct upload *u, const size_t *block_size) {
+    struct shoal_change_options options = u->options;
     struct buf space;
-    int exit_code = encode_options(u, &space, &options);
-    if (exit_code == CLI_DONE) {
+    options.size = sizeof(options);
+    buf_init(&space, SHOAL_ATTRIBUTES_MAX);
+    int exit_code = upload_describe(u, &space, &options.attributes);
+    if (exit_code == CLI_DONE && block_size) {
+        exit_code = upload_send_block(u, &options, *block_size);
+    } else if (exit_code == CLI_DONE) {
         options.rewindable = S_ISREG(u->opened.st_mode);
         options.expected_size = options.rewindable ? u->expected_size : 0;
         exit_code = upload_send(u, &options, upload_read, u);
@@ -390,13 +383,10 @@ int upload_run(struct upload *u) {
     return exit_code;
 }
 
+int upload_run(struct upload *u) {
+    return describe_and_send(u, NULL);
+}
+
 int upload_block(struct upload *u, size_t size) {
-    struct shoal_change_options options;
-    struct buf space;
-    int exit_code = encode_options(u, &space, &options);
-    if (exit_code == CLI_DONE) {
-        exit_code = upload_send_block(u, &options, size);
-    }
-    buf_release(&space);
-    return exit_code;
+    return describe_and_send(u, &size);
 }

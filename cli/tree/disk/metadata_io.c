@@ -5,12 +5,12 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include "cli/term/command.h"
+#include "crypto/prefix.h"
 #include "node/base/posix_acl.h"
 #include "node/system/file_tree.h"
 #include "node/system/libc.h"
@@ -83,17 +83,14 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
     struct buf all;
     int error = 0;
     buf_init(&all, SIZE_MAX);
-    for (const char *name = list; name < list + size; name += strlen(name) + 1) {
+    for (const char *name = list; error == 0 && name < list + size; name += strlen(name) + 1) {
         if (policy ? metadata_xattr_allowed(name, policy) : strcmp(name, XATTR_ACCESS_ACL) == 0) {
             error = add_xattr(file, name, &all, &m->flags);
         }
-        if (error != 0) {
-            goto done;
-        }
     }
-    buf_detach(&all, &m->xattrs, &m->xattrs_size);
-
-done:
+    if (error == 0) {
+        buf_detach(&all, &m->xattrs, &m->xattrs_size);
+    }
     buf_release(&all);
     return error;
 }
@@ -164,7 +161,6 @@ static void apply_owner(int fd, const struct file_metadata *m, struct metadata_f
 /* An existing directory may have stale attributes, and a new file may have inherited an ACL. The security namespace
  * belongs to the local policy. */
 static void remove_other_xattrs(int fd, const struct file_metadata *m, struct metadata_failure *failure) {
-    static const char security[] = "security.";
     const struct metadata_policy policy = metadata_default_policy();
     char list[NAMES_SIZE];
     ssize_t size = list_xattrs((struct metadata_file){.fd = fd}, list);
@@ -172,8 +168,7 @@ static void remove_other_xattrs(int fd, const struct file_metadata *m, struct me
     note_failure(failure, has_failed, "extended attributes", "--no-xattrs");
     for (ssize_t at = 0; at < size; at += (ssize_t)strlen(list + at) + 1) {
         const char *name = list + at;
-        if (strncmp(name, security, sizeof(security) - 1) != 0 && metadata_xattr_allowed(name, &policy) &&
-            !metadata_has_xattr(m, name)) {
+        if (!starts_with(name, "security.") && metadata_xattr_allowed(name, &policy) && !metadata_has_xattr(m, name)) {
             note_failure(failure, fremovexattr(fd, name), "extended attributes", "--no-xattrs");
         }
     }

@@ -1,7 +1,6 @@
 /* Runs the command whose output 'shoal put' stores. */
 #include "cli/tree/disk/piped_input.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>

@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/xattr.h>
-#include <unistd.h>
 
 #include "cli/term/command.h"
 #include "cli/tree/disk/metadata_io.h"
@@ -106,7 +105,8 @@ void replace_leave_acl(struct file_metadata *m) {
 }
 
 static int inherit(const struct replaced_file *old, const struct stat *st, const struct file_metadata *was, int fd,
-                   bool may_narrow, struct file_metadata *m) {
+                   struct file_metadata *m) {
+    const bool may_narrow = !old->restores_mode || m->mode == 0;
     const bool keeps_mode = old->keeps_mode || m->mode == 0;
     const bool keeps_acl = keeps_mode || !metadata_knows_xattrs(m);
     int owner_error = 0;
@@ -146,7 +146,7 @@ static int inherit(const struct replaced_file *old, const struct stat *st, const
     return fchmod(fd, mode & ACCESSPERMS) == 0 ? 0 : errno;
 }
 
-static int read_and_inherit(const struct replaced_file *old, int fd, bool may_narrow, struct file_metadata *m) {
+int replace_inherit(const struct replaced_file *old, int fd, struct file_metadata *m) {
     struct file_metadata was;
     struct stat st;
     if (fstatat(old->directory, old->name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
@@ -157,7 +157,7 @@ static int read_and_inherit(const struct replaced_file *old, int fd, bool may_na
     }
     int error = read_old(old, &was);
     if (error == 0) {
-        error = inherit(old, &st, &was, fd, may_narrow, m);
+        error = inherit(old, &st, &was, fd, m);
     }
     if (error == 0 && old->keeps_xattrs) {
         CHECK(!m->xattrs);
@@ -169,13 +169,4 @@ static int read_and_inherit(const struct replaced_file *old, int fd, bool may_na
     }
     metadata_release(&was);
     return error;
-}
-
-int replace_inherit(const struct replaced_file *old, int fd, struct file_metadata *m) {
-    return read_and_inherit(old, fd, true, m);
-}
-
-int replace_inherit_or_refuse(const struct replaced_file *old, int fd, struct file_metadata *m) {
-    const bool may_narrow = m->mode == 0; /* No later run then restores a mode. */
-    return read_and_inherit(old, fd, may_narrow, m);
 }

@@ -12,16 +12,15 @@ struct replaced_file {
     const char *path;  /* from the working directory */
     bool keeps_mode;   /* even if the download has one */
     bool keeps_xattrs; /* The download must then have none. */
+    /* The next run would restore a narrowed mode, and so give the rights of the old group to the new one. An ACL names
+     * the old group instead, or the result is REPLACE_FOREIGN_GROUP. */
+    bool restores_mode;
 };
 
 /* Gives the new file `fd` the owner, the group, the mode and the ACL of the old one, each unless its restricted
  * metadata `m` has that. It changes `m`, so that metadata_apply then sets only the rest. Nothing happens if there is no
  * old regular file. If this user cannot keep the group, the mode is narrowed with a warning. Returns 0 or an errno. */
 int replace_inherit(const struct replaced_file *old, int fd, struct file_metadata *m);
-/* The same, but it never narrows the mode of `m`. The next run of a tree command would restore that mode, and so give
- * the rights of the old group to the new one. An ACL names the old group instead, or it returns REPLACE_FOREIGN_GROUP.
- */
-int replace_inherit_or_refuse(const struct replaced_file *old, int fd, struct file_metadata *m);
 /* Makes metadata_apply leave the ACL of its file alone. */
 void replace_leave_acl(struct file_metadata *m);
 

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/minmax.h"
 #include "node/system/entropy.h"
@@ -40,12 +39,10 @@ static int open_stepwise(int root, const char *path, int flags) {
         size_t size = strcspn(path, "/");
         bool is_last = path[size] == '\0';
         int fd = open_component(at, path, size, is_last ? flags : O_PATH | O_DIRECTORY);
-        int error = errno;
         if (at != root) {
-            close(at);
+            sys_close(at);
         }
         if (fd < 0 || is_last) {
-            errno = error;
             return fd;
         }
         at = fd;
@@ -62,6 +59,18 @@ int safe_open(int root, const char *path, int flags) {
         return open_stepwise(root, path, flags);
     }
     return fd;
+}
+
+DIR *safe_open_listing(int root, const char *path) {
+    const int fd = safe_open(root, path, O_RDONLY | O_DIRECTORY);
+    if (fd < 0) {
+        return NULL;
+    }
+    DIR *listing = fdopendir(fd);
+    if (!listing) {
+        sys_close(fd);
+    }
+    return listing;
 }
 
 int safe_open_parent(int root, const char *path, const char **ret_base) {
@@ -209,8 +218,6 @@ ssize_t safe_read_link(int root, const char *path, char *out, size_t out_size) {
         return -1;
     }
     ssize_t size = readlinkat(parent, base, out, out_size);
-    int error = errno;
-    close(parent);
-    errno = error;
+    sys_close(parent);
     return size;
 }

@@ -3,6 +3,7 @@
 #ifndef SHOAL_SAFE_PATH_H
 #define SHOAL_SAFE_PATH_H
 
+#include <dirent.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -14,6 +15,8 @@
 
 /* Opens `path` below the directory `root`; "" is the directory itself. Returns a descriptor, or -1 and sets errno. */
 int safe_open(int root, const char *path, int flags);
+/* The same for a directory that will be read. Returns NULL and sets errno. */
+DIR *safe_open_listing(int root, const char *path);
 /* Opens the directory that holds `path` with O_PATH. *ret_base is the last component of the path. */
 int safe_open_parent(int root, const char *path, const char **ret_base);
 

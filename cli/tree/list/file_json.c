@@ -1,10 +1,8 @@
 /* Describes a stored file in JSON. */
 #include "cli/tree/list/file_json.h"
 
-#include <string.h>
 #include <sys/stat.h>
 
-#include "cli/term/parse.h"
 #include "cli/tree/plan/metadata.h"
 #include "crypto/digest.h"
 #include "node/system/libc.h"

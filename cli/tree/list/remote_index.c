@@ -3,7 +3,6 @@
 
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -71,7 +70,7 @@ static bool is_special(uint32_t mode) {
     return S_ISFIFO(mode) || S_ISSOCK(mode) || S_ISCHR(mode) || S_ISBLK(mode);
 }
 
-/* See sse.h. */
+/* See cli/tree/copy/sse.c. */
 static void describe_sse(struct tree_entry *entry, const struct shoal_file *listed) {
     struct s3_record_summary summary;
     CHECK(s3_record_summary_decode(listed->system.summary, listed->system.summary_size, &summary) == 0);

@@ -109,15 +109,9 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
 }
 
 static int read_names(int directory, struct tree_entries *out) {
-    const int fd = safe_open(directory, "", O_RDONLY | O_DIRECTORY);
-    if (fd < 0) {
-        return errno;
-    }
-    DIR *listing = fdopendir(fd);
+    DIR *listing = safe_open_listing(directory, "");
     if (!listing) {
-        const int error = errno;
-        sys_close(fd);
-        return error;
+        return errno;
     }
     errno = 0;
     for (const struct dirent *child; (child = readdir(listing)) != NULL; errno = 0) {
@@ -169,17 +163,12 @@ static bool has_enough(const struct scan_params *params, const struct tree_scope
 
 static void read_directory(const struct scan_params *params, const struct tree_scope *scope,
                            struct tree_entries *entries, struct tree_entry *entry) {
-    int fd = safe_open(params->root, entry->path, O_RDONLY | O_DIRECTORY);
-    DIR *directory = NULL;
-    if (fd >= 0) {
-        directory = fdopendir(fd);
-    }
+    DIR *directory = safe_open_listing(params->root, entry->path);
     if (!directory) {
         mark_unreadable(entry, errno);
-        sys_close(fd);
         return;
     }
-
+    const int fd = dirfd(directory);
     if (params->guard &&
         node_guard_matches(params->guard, fd, &(const struct stat){.st_dev = entry->device, .st_ino = entry->inode})) {
         entry->state = ENTRY_NODE;
@@ -235,10 +224,10 @@ void scan_tree(const struct scan_params *params, const struct tree_scope *scope,
 
 /* Shoal creates its secrets as private files. To keep an idle run cheap, other files are read only if they differ from
  * their stored copy. */
-void scan_secrets(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored) {
+void scan_secrets(const struct scan_params *params, struct tree_entries *local) {
     for (size_t i = 0; i < local->count; i++) {
         struct tree_entry *entry = local->all[i];
-        const struct tree_entry *other = entries_find(stored, entry->path, false);
+        const struct tree_entry *other = entries_find(params->stored, entry->path, false);
         bool is_known = other && other->size == entry->size && entries_have_same_time(other, entry) &&
                         (entry->metadata.mode & (S_IRWXG | S_IRWXO)) != 0;
         if (entry->state != ENTRY_PRESENT || !S_ISREG(entry->metadata.mode) || is_known) {
@@ -270,20 +259,24 @@ bool scan_digest(int root, const struct tree_entry *entry, struct digest *out) {
     return is_read;
 }
 
-void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored,
-                  struct filter *filter, const struct plan_options *options) {
+bool scan_compares_content(const struct tree_entry *local, const struct tree_entry *stored, struct filter *filter,
+                           const struct plan_options *options) {
+    const bool stores = options->direction == PLAN_STORE;
+    if (!local || !stored || local->state != ENTRY_PRESENT) {
+        return false;
+    }
+    return plan_compares_digests(stores ? local : stored, stores ? stored : local, options) &&
+           filter_judge(filter, entry_stored_path(local), false) == FILTER_TAKEN;
+}
+
+void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct plan_options *options) {
     for (size_t i = 0; i < local->count; i++) {
         struct tree_entry *entry = local->all[i];
-        const struct tree_entry *other = entries_find(stored, entry->path, entry->is_directory);
-        bool stores = options->direction == PLAN_STORE;
-        if (!other || other->listed.has_sse || entry->state != ENTRY_PRESENT) {
+        const struct tree_entry *other = entries_find(params->stored, entry->path, entry->is_directory);
+        if (!scan_compares_content(entry, other, params->filter, options) || other->listed.has_sse) {
             continue;
         }
-        if (!plan_compares_digests(stores ? entry : other, stores ? other : entry, options)) {
-            continue;
-        }
-        if (filter_judge(filter, entry_stored_path(entry), false) == FILTER_TAKEN &&
-            !interrupt_came(params->interrupt_fd)) {
+        if (!interrupt_came(params->interrupt_fd)) {
             entry->has_digest = scan_digest(params->root, entry, &entry->digest);
         }
     }

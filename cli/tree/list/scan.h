@@ -2,8 +2,6 @@
 #ifndef SHOAL_SCAN_H
 #define SHOAL_SCAN_H
 
-#include <sys/types.h>
-
 #include "cli/tree/disk/node_guard.h"
 #include "cli/tree/plan/plan.h"
 #include "cli/tree/plan/scope.h"
@@ -33,11 +31,13 @@ void scan_tree(const struct scan_params *params, const struct tree_scope *scope,
  * or an errno. */
 int scan_names(int directory, struct tree_entries *out);
 /* Gives the state ENTRY_SECRET to the files that secret_file.h recognizes. */
-void scan_secrets(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored);
+void scan_secrets(const struct scan_params *params, struct tree_entries *local);
 bool scan_digest(int root, const struct tree_entry *entry, struct digest *out); /* false: it cannot be read */
+/* Whether the planner needs the content of a local file. Either entry may be NULL. */
+bool scan_compares_content(const struct tree_entry *local, const struct tree_entry *stored, struct filter *filter,
+                           const struct plan_options *options);
 /* Computes the local digests that the planner needs. A file that cannot be read gets none and counts as changed. */
-void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored,
-                  struct filter *filter, const struct plan_options *options);
+void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct plan_options *options);
 /* Measures the time unit of a native file system for the stored entries whose time is close to the local one. */
 void scan_precision(int root, const struct tree_entries *local, struct tree_entries *stored);
 

@@ -15,11 +15,7 @@ static int collect(struct stored_sum *s, struct shoal_op **op) {
     }
 
     const int rc = shoal_stored_size_result(*op, &bytes, &partial);
-    int exit_code = CLI_DONE;
-    if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
-        exit_code = cli_report(*op, rc);
-    }
-    shoal_op_free(*op);
+    const int exit_code = cli_end_lookup(*op, rc);
     *op = NULL;
     s->bytes += bytes;
     if (partial && !s->warned) {
@@ -44,16 +40,12 @@ int stored_sum_add(struct stored_sum *s, const struct shoal_file *file) {
 }
 
 int stored_sum_take(struct stored_sum *s, uint64_t *ret_bytes) {
-    int exit_code = CLI_DONE;
     for (unsigned i = 0; i < STORED_SUM_WINDOW; i++) {
-        exit_code = collect(s, &s->ops[i]);
-        if (exit_code != CLI_DONE) {
-            break;
-        }
+        TRY(collect(s, &s->ops[i]));
     }
     *ret_bytes = s->bytes;
     s->bytes = 0;
-    return exit_code;
+    return CLI_DONE;
 }
 
 int stored_sum_of_bucket(struct shoal *shoal, const char *bucket, uint64_t *ret_bytes) {
@@ -63,18 +55,13 @@ int stored_sum_of_bucket(struct shoal *shoal, const char *bucket, uint64_t *ret_
     int rc = 0, exit_code = CLI_DONE;
     (void)snprintf(prefix, sizeof(prefix), "%s/", bucket);
     struct shoal_op *op = shoal_list(shoal, prefix, NULL);
-    while ((rc = shoal_file_next(op, &file)) == 0) {
+    while (exit_code == CLI_DONE && (rc = shoal_file_next(op, &file)) == 0) {
         exit_code = stored_sum_add(&sum, file);
-        if (exit_code != CLI_DONE) {
-            goto done;
-        }
     }
-    exit_code = cli_report(op, rc);
-
-done:
+    if (exit_code == CLI_DONE) {
+        exit_code = cli_report(op, rc);
+    }
     shoal_op_free(op);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
+    TRY(exit_code);
     return stored_sum_take(&sum, ret_bytes);
 }

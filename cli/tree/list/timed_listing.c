@@ -358,11 +358,9 @@ static int check_history(struct shoal *shoal, const char *bucket, uint64_t at_ms
 static int collect_versions(struct shoal *shoal, const char *prefix, struct timed_listing *s) {
     const struct listing_params versions = {
         .prefix = prefix, .options = {.old_versions = true, .end_times = true}, .each = collect, .ctx = s};
-    char bucket[SHOAL_BUCKET_MAX + 1] = "default";
+    char bucket[SHOAL_BUCKET_MAX + 1];
     struct fs_history history;
-    if (strchr(prefix, '/')) {
-        (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(prefix, "/"), prefix);
-    }
+    names_bucket(prefix, bucket);
     TRY(check_history(shoal, bucket, s->at_ms, &history));
     if (history.is_fs) {
         s->version_limit = UINT32_MAX;

@@ -72,8 +72,8 @@ struct tree_entry {
     struct volume volume; /* of its local copy */
     enum entry_naming naming;
     struct {
-        bool has_sse;        /* its `digest` then stands for its ETag; see sse.h */
-        bool is_composed;    /* its `digest` is not that of its content; see remote_records.h */
+        bool has_sse;        /* its `digest` then stands for its ETag; see copy/sse.c */
+        bool is_composed;    /* its `digest` is not that of its content; see copy/remote_records.c */
         bool has_record;     /* the listing leaves out part of the metadata, see METADATA_RECORD */
         bool is_hard_link;   /* its record will have METADATA_LINKED */
         bool is_revised;     /* it has been updated in place, or brought back */

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "crypto/check.h"
+#include "crypto/prefix.h"
 #include "node/base/posix_acl.h"
 #include "node/base/time_units.h"
 #include "node/system/libc.h"
@@ -136,14 +137,13 @@ bool metadata_same_under_acl(const struct file_metadata *from, const struct file
 }
 
 bool metadata_xattr_allowed(const char *name, const struct metadata_policy *policy) {
-    static const char user[] = "user.", acl[] = "system.posix_acl_";
     if (!policy->xattrs) {
         return false;
     }
     if (!policy->setuid && strcmp(name, "security.capability") == 0) {
         return false;
     }
-    return policy->privileged || strncmp(name, user, sizeof(user) - 1) == 0 || strncmp(name, acl, sizeof(acl) - 1) == 0;
+    return policy->privileged || starts_with(name, "user.") || starts_with(name, "system.posix_acl_");
 }
 
 static bool restrict_xattrs(struct file_metadata *m, const struct metadata_policy *policy) {
@@ -222,18 +222,12 @@ bool metadata_knows_xattrs(const struct file_metadata *m) {
     return !(m->flags & METADATA_NO_XATTRS) && (m->xattrs_size > 0 || (m->flags & (METADATA_OWNER | METADATA_LINKED)));
 }
 
-static bool next_compared_xattr(const struct file_metadata *m, size_t *offset, struct file_xattr *out) {
-    while (metadata_next_xattr(m, offset, out)) {
-        if (strcmp(out->name, "security.selinux") != 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool includes_xattrs(const struct file_metadata *whole, const struct file_metadata *part) {
     struct file_xattr wanted, found;
-    for (size_t at = 0; next_compared_xattr(part, &at, &wanted);) {
+    for (size_t at = 0; metadata_next_xattr(part, &at, &wanted);) {
+        if (strcmp(wanted.name, "security.selinux") == 0) {
+            continue;
+        }
         if (!file_xattrs_find(whole->xattrs, whole->xattrs_size, wanted.name, &found)) {
             return false;
         }

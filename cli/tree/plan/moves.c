@@ -54,21 +54,16 @@ static struct move_lists collect(const struct plan_input *in, candidate_test *ta
     struct move_lists c = {0};
     for (int side = EXTRA; side >= ARRIVED; side--) {
         const struct tree_entries *entries = side == EXTRA ? in->destination : in->source;
-        struct buf list;
-        buf_init(&list, SIZE_MAX);
-        CHECK(buf_extend(&list, sizeof(struct move_candidate))); /* so that an empty list is not NULL */
-        buf_clear(&list);
+        c.of[side] = calloc(entries->count, sizeof(struct move_candidate));
+        CHECK(c.of[side]);
         for (size_t i = 0; i < entries->count && (side == EXTRA || c.count[EXTRA] > 0); i++) {
             struct tree_entry *entry = entries->all[i];
             const bool fits = !entry->is_directory && (side == EXTRA || (entry->metadata.mode != 0) == with_mode);
             if (fits && takes(in, entry, side)) {
-                const struct move_candidate one = {entry->size, trait_of(in, entry, with_mode), entry->content, entry};
-                buf_append(&list, &one, sizeof(one));
+                c.of[side][c.count[side]++] =
+                    (struct move_candidate){entry->size, trait_of(in, entry, with_mode), entry->content, entry};
             }
         }
-        CHECK(!list.error);
-        c.of[side] = (void *)list.bytes;
-        c.count[side] = list.size / sizeof(struct move_candidate);
         qsort(c.of[side], c.count[side], sizeof(struct move_candidate), by_content);
     }
     return c;

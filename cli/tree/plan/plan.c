@@ -2,7 +2,6 @@
 #include "cli/tree/plan/plan.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "cli/tree/plan/file_time.h"

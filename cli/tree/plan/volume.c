@@ -2,13 +2,11 @@
 #include "cli/tree/plan/volume.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 #include <utf8proc.h>
 
-#include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/digest.h"
