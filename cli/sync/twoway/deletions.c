@@ -17,6 +17,7 @@ struct deletion {
     size_t moved;  /* of those deletions */
     size_t doomed; /* files with it that the census counts, but that either side loses */
     bool is_moved, was_held;
+    bool is_confirmed; /* on another machine, so it is no accident */
 };
 
 /* The deletions from one side. */
@@ -32,6 +33,8 @@ struct judgement {
     uint64_t left, created, held;             /* files that stay; those of them that are new; older holds */
     uint64_t losses, moves;
     uint64_t counted_losses; /* without clutter */
+    uint64_t confirmed;      /* These are no losses, but --max-delete counts them. */
+    bool ends_hold;          /* a loss was held until now */
     bool is_blind;           /* any file may have moved into an unreadable directory of the other side */
 };
 
@@ -52,10 +55,13 @@ static void collect(struct judgement *j) {
         struct agreed_row row;
         if (is_deletion(item) && item->step == j->step) {
             CHECK(rows_get(m->base, item->key, item_entry(item)->path, &row));
+            const bool is_confirmed =
+                j->step == STEP_TRASH && key_set_has(m->confirmed, confirmed_key(item->key, &row));
             j->deletions[j->count++] = (struct deletion){.content = census_content_key(&row.digest),
                                                          .time_ns = row.time_ns[other_side(step_target(j->step))],
                                                          .item = item,
-                                                         .was_held = row.is_held};
+                                                         .was_held = row.is_held && !is_confirmed,
+                                                         .is_confirmed = is_confirmed};
         }
     }
     qsort(j->deletions, j->count, sizeof(*j->deletions), by_content);
@@ -205,12 +211,13 @@ static bool is_accident(const struct judgement *j, struct loss_memory *memory, u
     memory->peak = MAX(memory->peak, old_left + j->counted_losses);
     memory->lost += j->counted_losses;
     const uint64_t lost = MIN(memory->lost, memory->peak - old_left);
-    if (j->losses == 0 || options->allows_empty) {
+    if (j->losses == 0) {
         return false;
     }
     const bool may_be_lost = j->merge->may_hide_losses && j->step == STEP_TRASH;
     const bool are_most = j->counted_losses > 0 && accident_takes_most(lost, old_left);
-    return j->left == 0 || (options->holds && (are_most || may_be_lost));
+    const bool judges_share = options->holds || options->allows_empty;
+    return j->left == 0 || (judges_share && (are_most || may_be_lost));
 }
 
 static void hold(struct judgement *j, struct merge_item *item) {
@@ -256,22 +263,34 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
         if (is_early(j, d, busy_sizes)) {
             d->item->step = STEP_WAIT;
             j->left++;
-        } else if (!d->is_moved && d->was_held && m->options.holds) {
+        } else if (d->is_moved) {
+            continue;
+        } else if (d->is_confirmed) {
+            j->confirmed++;
+        } else if (d->was_held && m->options.holds) {
             d->item->step = STEP_HOLD;
-        } else if (!d->is_moved) {
+        } else {
             j->losses++;
+            j->ends_hold |= d->was_held;
             j->counted_losses += accident_counts(item_entry(d->item)->path);
         }
     }
 
-    const bool holds = is_accident(j, memory, now_ms);
-    memory->was_held |= holds;
-    for (struct deletion *d = j->deletions; holds && d < j->deletions + j->count; d++) {
-        if (!d->is_moved && d->item->step == j->step) {
+    const bool seems_accident = is_accident(j, memory, now_ms);
+    if (m->options.allows_empty) {
+        m->is_confirming[step_target(j->step)] = j->ends_hold || (seems_accident && m->options.is_decision);
+        return;
+    }
+    if (!seems_accident) {
+        return;
+    }
+    memory->was_held = true;
+    j->losses = 0;
+    for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
+        if (!d->is_moved && !d->is_confirmed && d->item->step == j->step) {
             hold(j, d->item);
         }
     }
-    j->losses = holds ? 0 : j->losses;
 }
 
 void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_set *busy_sizes, uint64_t now_ms) {
@@ -288,7 +307,7 @@ void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_s
         if (j.count > 0) {
             judge_side(&j, &memory[side], busy_sizes, now_ms);
         }
-        losses += j.losses;
+        losses += j.losses + j.confirmed;
         free(j.deletions);
         key_set_clear(&j.late_contents);
         key_set_clear(&j.late_sizes);

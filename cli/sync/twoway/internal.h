@@ -11,6 +11,7 @@
 #define HOME_BASE "base"
 #define HOME_SWAP "swap" /* files on their way into or out of the tree */
 #define HOME_TRASH "trash"
+#define CONFIRMED_PATH TWO_WAY_HOME "/confirmed-1" /* in the folder */
 #define SLOT_NAME_SIZE 64
 #define LARGE_PASSES_MAX 4
 
@@ -40,6 +41,9 @@ struct two_way {
 
     uint64_t generation; /* of the base; it changes with each doubt */
     struct loss_memory memory[SIDES];
+    struct key_set confirmed; /* from the record with this stamp */
+    uint64_t confirmed_stamp;
+    bool is_decision; /* see merge_options */
     struct two_way_pass *large[LARGE_PASSES_MAX];
     struct key_set failed_large;
     struct key_set unfitting_large; /* those of them that lack space */
@@ -82,7 +86,15 @@ int home_save(struct two_way *sync);
 void home_leave(struct two_way *sync);
 void home_doubt(struct two_way *sync, const char *cause);
 void home_adopt_copy(struct two_way *sync); /* once it has a bookmark of its own */
+/* Whether the last complete single run had --allow-empty. */
+bool home_has_allowed_empty(const struct two_way *sync);
+int home_note_allow_empty(struct two_way *sync);
 int home_lock_watcher(struct two_way *sync);
+
+/* confirm.c */
+int confirm_load(struct two_way_pass *pass); /* into `confirmed` */
+int confirm_end_holds(struct two_way_pass *pass);
+bool confirm_share(struct two_way_pass *pass, const struct key_set *keys); /* prints nothing */
 
 /* evidence.c. `connections` is shoal_connections from before the listing or the puts. */
 int evidence_check(struct two_way_pass *pass, uint64_t connections);
@@ -129,6 +141,17 @@ int fetch_files(struct two_way_pass *pass); /* fetch.c */
 void store_init_source(struct two_way *sync);
 int store_put(struct two_way_pass *pass, bool directories);
 int store_remove(struct two_way_pass *pass);
+/* A small file of the folder that the sync itself reads. Any member may have written it. */
+struct stored_record {
+    const char *path;
+    size_t size_max;
+    uint64_t stamp; /* The content of this version is not read again. It becomes 0 if the file is missing. */
+    struct shoal_version version;
+    struct buf content; /* The caller releases it. It is empty after an error. */
+};
+/* These return a status of libshoal. The first prints its error, and the second needs the version from the first. */
+int store_read_record(struct two_way_pass *pass, struct stored_record *record);
+int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content);
 
 /* trash.c. The first returns false with errno set. */
 bool trash_take(const struct two_way *sync, const char *slot, const char *path);

@@ -90,6 +90,7 @@ struct loss_memory {
 
 struct merge_options {
     bool holds, allows_empty, restores_held;
+    bool is_decision; /* `allows_empty` is about this run, and no standing option of a script or a watcher */
     uint64_t max_delete;
 };
 
@@ -99,9 +100,11 @@ struct merge {
     struct merge_options options;
     struct merge_item *items; /* in the order of the listings, so the first is the root */
     size_t count;
-    bool may_hide_losses;    /* set by the caller: a missing stored file may have been lost, and not deleted */
-    bool is_holding[SIDES];  /* merge_judge has held files of this side */
-    uint64_t refused_losses; /* beyond --max-delete */
+    struct key_set *confirmed; /* set by the caller; see confirmed.c */
+    bool may_hide_losses;      /* likewise: a missing stored file may have been lost, and not deleted */
+    bool is_confirming[SIDES]; /* merge_judge would have held files of this side, but for a user's decision */
+    bool is_holding[SIDES];    /* merge_judge has held files of this side */
+    uint64_t refused_losses;   /* beyond --max-delete */
 };
 
 static inline const struct tree_entry *item_entry(const struct merge_item *item) {
@@ -199,6 +202,21 @@ void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_s
 typedef bool arrival_test(void *ctx, const char *path, const struct agreed_row *row);
 /* Follows merge_judge, and leaves `is_moved` only to the files whose new path passes the test. */
 void merge_confirm_moves(struct merge *m, arrival_test *has_arrived, void *ctx);
+
+/* ---- confirmed.c ---- */
+
+#define CONFIRMED_HEADER_SIZE 8
+#define CONFIRMED_KEYS_MAX ((size_t)1 << 20)
+
+uint64_t confirmed_key(uint64_t path_key, const struct agreed_row *row);
+/* A malformed record has no keys. The second function drops the oldest keys beyond the limit. */
+void confirmed_decode(const struct buf *record, struct key_set *out);
+void confirmed_extend(const struct buf *record, const struct key_set *keys, struct buf *out);
+/* Adds the keys of the deletions that this plan confirms. It follows the last plan of the directories. */
+void confirmed_collect(const struct merge *m, struct key_set *out);
+bool confirmed_is_awaited(struct sync_base *base); /* some row is held */
+/* Ends the holds that another machine has confirmed meanwhile. */
+void confirmed_release(struct sync_base *base, struct key_set *confirmed);
 
 /* ---- fit.c ---- */
 

@@ -186,9 +186,11 @@ static void share_listings(struct two_way_pass *pass) {
     down->source_side.shoal = up->target_side.shoal;
     down->target_side.guard = up->source_side.guard;
     down->target_side.root = sync->root;
-    pass->merge = (struct merge){.base = &pass->sync->base, .volume = sync->volume};
+    pass->merge =
+        (struct merge){.base = &pass->sync->base, .volume = sync->volume, .confirmed = &pass->sync->confirmed};
     pass->merge.options = (struct merge_options){.holds = !sync->params.no_hold && !plan->allow_empty,
                                                  .allows_empty = plan->allow_empty,
+                                                 .is_decision = sync->is_decision,
                                                  .restores_held = sync->params.restores_held,
                                                  .max_delete = plan->max_delete};
     merge_begin(&pass->merge, (struct tree_entries *[]){&up->source, &up->destination}, &pass->scope,
@@ -230,6 +232,9 @@ int pass_begin(struct two_way_pass *pass) {
     if (is_first) {
         TRY(home_create(sync, &pass->up.source));
     }
+    if (!sync->params.watches && sync->counts.passes == 0) {
+        sync->is_decision = !home_has_allowed_empty(sync);
+    }
     pass->has_steps = sync->root < 0;
     share_listings(pass);
     prepare_items(pass);
@@ -238,6 +243,7 @@ int pass_begin(struct two_way_pass *pass) {
     if (!pass->up.is_partial || !merge_is_quiet(&pass->merge)) {
         TRY(evidence_check(pass, connections));
     }
+    TRY(confirm_end_holds(pass));
     if (is_first) {
         report_short_retention(pass);
     }
@@ -365,21 +371,18 @@ int pass_run_batches(struct two_way_pass *pass) {
     return CLI_DONE;
 }
 
-static bool has_deletions(const struct two_way_pass *pass) {
+static bool has_step(const struct two_way_pass *pass, enum merge_step step) {
     EACH_ITEM(item, pass) {
-        if (item->state == ITEM_OPEN && step_deletes(item->step)) {
+        if (item->state == ITEM_OPEN && item->step == step) {
             return true;
         }
     }
     return false;
 }
 
-int pass_run_deletions(struct two_way_pass *pass) {
+static void judge_deletions(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct key_set busy_sizes = {0};
-    if (!has_deletions(pass)) {
-        return CLI_DONE;
-    }
     for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
         for (size_t k = 0; sync->large[i] && k < sync->large[i]->claimed_sizes.count; k++) {
             key_set_add(&busy_sizes, sync->large[i]->claimed_sizes.keys[k]);
@@ -389,14 +392,43 @@ int pass_run_deletions(struct two_way_pass *pass) {
     merge_judge(&pass->merge, sync->memory, &busy_sizes, sys_boot_ms());
     key_set_clear(&busy_sizes);
     merge_plan_directories(&pass->merge);
+}
+
+/* A confirmation precedes its deletions, so that no watcher holds them. A full bucket takes it only afterwards. */
+static int delete_and_confirm(struct two_way_pass *pass) {
+    struct key_set keys = {0};
+    confirmed_collect(&pass->merge, &keys);
+    const bool is_shared = confirm_share(pass, &keys);
+    const int exit_code = run_steps(pass, true);
+    if (!is_shared && exit_code == CLI_DONE && !confirm_share(pass, &keys)) {
+        cli_warning("other machines may hold these deletions, because the confirmation is not stored: %s",
+                    shoal_error());
+    }
+    key_set_clear(&keys);
+    return exit_code;
+}
+
+static int run_deletions(struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    if (has_step(pass, STEP_TRASH)) {
+        TRY(confirm_load(pass));
+    } else if (!has_step(pass, STEP_REMOVE)) {
+        return CLI_DONE;
+    }
+    judge_deletions(pass);
     if (sync->params.options->dry_run) {
         return CLI_DONE;
     }
     merge_confirm_moves(&pass->merge, local_has_arrived, sync);
-    const int exit_code = run_steps(pass, true);
+    const int exit_code = delete_and_confirm(pass);
     merge_find_heirs(&pass->merge, &sync->heirs);
     merge_mark_heirs(&pass->merge, &sync->heirs);
     return exit_code;
+}
+
+int pass_run_deletions(struct two_way_pass *pass) {
+    TRY(run_deletions(pass));
+    return pass->sync->params.watches ? CLI_DONE : home_note_allow_empty(pass->sync);
 }
 
 /* ---- the end ----------------------------------------------------------------------------------------------------- */

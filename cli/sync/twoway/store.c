@@ -1,6 +1,7 @@
 /* The steps that change the folder. cli/tree sends the files, on the condition that their listed versions are current.
  */
 #include <fcntl.h>
+#include <stdio.h>
 
 #include "cli/tree/copy/folder.h"
 #include "cli/sync/twoway/internal.h"
@@ -8,6 +9,8 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/system/libc.h"
+
+#define RECORD_NAME_SIZE (2 * PATH_MAX)
 
 /* ---- the directory as a source ----------------------------------------------------------------------------------- */
 
@@ -135,4 +138,60 @@ int store_remove(struct two_way_pass *pass) {
         item->parent->awaits |= item->state != ITEM_APPLIED && item->state != ITEM_DONE;
     }
     return CLI_DONE;
+}
+
+/* ---- records ----------------------------------------------------------------------------------------------------- */
+
+static const char *name_of_record(const struct two_way_pass *pass, const struct stored_record *record,
+                                  char out[RECORD_NAME_SIZE]) {
+    (void)snprintf(out, RECORD_NAME_SIZE, "%s%s", pass->up.to, record->path);
+    return out;
+}
+
+static int receive_record(struct shoal_op *get, struct stored_record *record) {
+    const uint64_t known = record->stamp;
+    const struct shoal_file *file;
+    const uint8_t *bytes;
+    size_t size;
+    int rc;
+    record->stamp = 0;
+    TRY(shoal_file_info(get, &file));
+    record->version = file->version;
+    record->stamp = stamp_of_stored(stamp_of_version(&file->version));
+    if (record->stamp == known || S_ISLNK(file->attributes.mode)) {
+        return 0;
+    }
+    while ((rc = shoal_read(get, &bytes, &size)) == 0 && record->content.error == 0) {
+        buf_append(&record->content, bytes, size);
+    }
+    return rc == SHOAL_DONE ? 0 : rc;
+}
+
+int store_read_record(struct two_way_pass *pass, struct stored_record *record) {
+    char name[RECORD_NAME_SIZE];
+    struct shoal_op *get = shoal_get(pass->up.target_side.shoal, name_of_record(pass, record, name),
+                                     SHOAL_OPTIONS(shoal_get_options, .raw = false));
+    buf_init(&record->content, record->size_max);
+    int rc = receive_record(get, record);
+    if (record->content.error != 0) {
+        cli_warning("%s is larger than %zu bytes, so it is not used", name, record->size_max);
+        rc = SHOAL_ERR_TOO_LARGE;
+    } else if (rc == SHOAL_ERR_NOT_FOUND) {
+        rc = 0;
+    } else {
+        (void)transfer_report(&pass->up, get, rc);
+    }
+    if (rc != 0) {
+        buf_release(&record->content);
+    }
+    shoal_op_free(get);
+    return rc;
+}
+
+int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content) {
+    char name[RECORD_NAME_SIZE];
+    const struct shoal_change_options *options =
+        SHOAL_OPTIONS(shoal_change_options, .if_absent = record->stamp == 0, .if_version = record->version);
+    return shoal_finish(shoal_put_bytes(pass->up.target_side.shoal, name_of_record(pass, record, name), content->bytes,
+                                        content->size, options));
 }
