@@ -18,6 +18,10 @@ static const char *const names[] = {
     /* Synology and QNAP */
     "@eaDir", "#recycle", "#snapshot", "@Recycle", "@Recently-Snapshot", ".@__thumb"};
 
+const char *clutter_pattern(size_t index) {
+    return index < COUNT_OF(names) ? names[index] : NULL;
+}
+
 static bool matches(const char *pattern, const char *name, size_t size) {
     const size_t fixed = strcspn(pattern, "*");
     const bool has_right_size = pattern[fixed] == '*' ? size > fixed : size == fixed;

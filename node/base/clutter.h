@@ -4,7 +4,10 @@
 #define SHOAL_CLUTTER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
+/* Returns one of the names as a pattern of fnmatch(3), or NULL after the last. */
+const char *clutter_pattern(size_t index);
 bool clutter_is_name(const char *name);
 /* Whether any component of a relative path is such a name. */
 bool clutter_is_path(const char *path);

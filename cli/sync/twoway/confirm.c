@@ -9,11 +9,7 @@
 int confirm_load(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct stored_record record = {.path = CONFIRMED_PATH, .size_max = RECORD_SIZE_MAX, .stamp = sync->confirmed_stamp};
-    const int rc = store_read_record(pass, &record);
-    if (shoal_status_is_transient(rc) || rc == SHOAL_ERR_ABORTED) {
-        buf_release(&record.content);
-        return cli_exit_of(rc);
-    }
+    TRY(store_read_record(pass, &record));
     if (record.stamp != sync->confirmed_stamp) {
         key_set_clear(&sync->confirmed);
         confirmed_decode(&record.content, &sync->confirmed);
@@ -33,26 +29,26 @@ int confirm_end_holds(struct two_way_pass *pass) {
     return CLI_DONE;
 }
 
-/* A record that cannot be read is replaced. Returns a status of libshoal. */
+/* Returns a status of libshoal. */
 static int try_to_share(struct two_way_pass *pass, const struct key_set *keys) {
     struct stored_record record = {.path = CONFIRMED_PATH, .size_max = RECORD_SIZE_MAX};
     struct buf extended;
-    buf_init(&extended, RECORD_SIZE_MAX);
-    int rc = store_read_record(pass, &record);
-    if (!shoal_status_is_transient(rc)) {
-        confirmed_extend(&record.content, keys, &extended);
-        CHECK(extended.error == 0);
-        rc = store_replace_record(pass, &record, &extended);
+    if (store_read_record(pass, &record) != CLI_DONE) {
+        return SHOAL_ERR_UNAVAILABLE;
     }
+    buf_init(&extended, RECORD_SIZE_MAX);
+    confirmed_extend(&record.content, keys, &extended);
+    CHECK(extended.error == 0);
+    const int rc = store_replace_record(pass, &record, &extended);
     buf_release(&extended);
     buf_release(&record.content);
     return rc;
 }
 
-bool confirm_share(struct two_way_pass *pass, const struct key_set *keys) {
+int confirm_share(struct two_way_pass *pass, const struct key_set *keys) {
     int rc = keys->count > 0 ? SHOAL_ERR_PRECONDITION : 0;
     for (int attempt = 0; attempt < ATTEMPTS_MAX && rc == SHOAL_ERR_PRECONDITION; attempt++) {
         rc = try_to_share(pass, keys);
     }
-    return rc == 0;
+    return rc;
 }

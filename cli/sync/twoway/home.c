@@ -134,7 +134,6 @@ static int check_head(struct two_way *sync) {
         sync->is_copy = true;
         unseen_mark_copy(&sync->base);
     }
-    unseen_mark_excluded(&sync->base, &sync->params.options->filter);
     return CLI_DONE;
 }
 
@@ -259,8 +258,7 @@ static int open_home(struct two_way *sync) {
         return CLI_DONE;
     }
     TRY(open_swap(sync));
-    TRY(local_recover(sync));
-    return home_save(sync); /* The marks of a new filter must last, even if the swarm is unreachable. */
+    return local_recover(sync);
 }
 
 /* A failed step may have left a slot. Its recovery needs the intent, which this pass would settle. */

@@ -12,12 +12,24 @@
 #define HOME_SWAP "swap" /* files on their way into or out of the tree */
 #define HOME_TRASH "trash"
 #define CONFIRMED_PATH TWO_WAY_HOME "/confirmed-1" /* in the folder */
+#define IGNORE_SHARED_PATH ".shoalignore"
+#define IGNORE_OWN_PATH TWO_WAY_HOME "/ignore"
 #define SLOT_NAME_SIZE 64
 #define LARGE_PASSES_MAX 4
 
 struct two_way_counts {
     uint64_t stored, fetched, removed, trashed, size, sent, already_stored; /* these add up over passes */
     uint64_t unchanged, held, skipped, failed, passes;
+};
+
+enum rule_file { RULES_OWN, RULES_SHARED, RULES_STORED, RULE_FILES };
+
+struct ignore_state {
+    struct buf texts[RULE_FILES];
+    struct ignore_rules *rules; /* compiled from the texts with this fingerprint; NULL before the first pass */
+    uint64_t fingerprint;
+    uint64_t marked_generation; /* of the base whose rows have the marks for those rules */
+    uint64_t stored_stamp, polled_stamp;
 };
 
 /* Only the holder of `mutex` uses the rest. A pass of large files releases it while it reads and copies. */
@@ -39,7 +51,8 @@ struct two_way {
     struct sync_base base;
     struct volume volume;
 
-    uint64_t generation; /* of the base; it changes with each doubt */
+    uint64_t generation; /* of the base; it changes with each doubt, and with the ignore rules */
+    struct ignore_state ignore;
     struct loss_memory memory[SIDES];
     struct key_set confirmed; /* from the record with this stamp */
     uint64_t confirmed_stamp;
@@ -64,6 +77,7 @@ struct two_way_pass {
     struct tree_scope scope;
     /* The executors of cli/tree see the same two listings as a store and as a restore. */
     struct tree_options up_options, down_options;
+    struct ignore_rules *rules; /* They own the filter of those options. */
     struct transfer up, down;
     struct reuse_index reusable;
     struct merge merge;
@@ -91,10 +105,21 @@ bool home_has_allowed_empty(const struct two_way *sync);
 int home_note_allow_empty(struct two_way *sync);
 int home_lock_watcher(struct two_way *sync);
 
+/* ignore.c */
+int ignore_refresh(struct two_way_pass *pass);     /* reads the local files, and marks the rows that are ignored */
+int ignore_read_stored(struct two_way_pass *pass); /* after the listings; it takes effect with the next refresh */
+void ignore_forget_stored(struct two_way *sync);
+bool ignore_adopt(struct two_way_pass *pass); /* Gives it the present rules. Returns whether it had others. */
+void ignore_find_junk(struct two_way_pass *pass);
+struct filter *ignore_filter(const struct two_way *sync);
+bool ignore_poll(struct two_way *sync); /* whether this machine's file has changed since the last call */
+void ignore_drop(struct ignore_rules *rules);
+void ignore_release(struct ignore_state *state);
+
 /* confirm.c */
 int confirm_load(struct two_way_pass *pass); /* into `confirmed` */
 int confirm_end_holds(struct two_way_pass *pass);
-bool confirm_share(struct two_way_pass *pass, const struct key_set *keys); /* prints nothing */
+int confirm_share(struct two_way_pass *pass, const struct key_set *keys); /* returns a status of libshoal */
 
 /* evidence.c. `connections` is shoal_connections from before the listing or the puts. */
 int evidence_check(struct two_way_pass *pass, uint64_t connections);
@@ -130,7 +155,8 @@ void local_name_slot(const struct merge_item *item, char out[SLOT_NAME_SIZE]);
 bool local_check(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name);
 void local_install(const struct two_way_pass *pass, struct merge_item *item, const char *slot);
 void local_apply(const struct two_way_pass *pass, struct merge_item *item); /* any step that needs no download */
-arrival_test local_has_arrived;                                             /* takes the sync */
+void local_trash_junk(const struct two_way_pass *pass, const struct merge_item *item);
+arrival_test local_has_arrived; /* takes the sync */
 int local_recover(struct two_way *sync);
 /* As renameat, but it fails with EEXIST instead of replacing a file. Returns false with errno set. */
 bool local_rename_new(int from_directory, const char *from, int to_directory, const char *to);
@@ -149,12 +175,13 @@ struct stored_record {
     struct shoal_version version;
     struct buf content; /* The caller releases it. It is empty after an error. */
 };
-/* These return a status of libshoal. The first prints its error, and the second needs the version from the first. */
+/* It fails only if a retry may succeed. A record that can never be read counts as empty, with a warning. */
 int store_read_record(struct two_way_pass *pass, struct stored_record *record);
+/* Replaces the version that was read. Returns a status of libshoal. */
 int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content);
 
 /* trash.c. The first returns false with errno set. */
-bool trash_take(const struct two_way *sync, const char *slot, const char *path);
+bool trash_take(const struct two_way *sync, int directory, const char *name, const char *path);
 void trash_expire(const struct two_way *sync);
 void trash_thin(const struct two_way *sync, uint64_t allowed_bytes); /* for the versions of one path */
 /* These take the oldest files, until they have that many bytes. They return the bytes that they have found or freed. */

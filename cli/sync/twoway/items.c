@@ -82,6 +82,7 @@ static void judge_item(const struct merge *m, struct merge_item *item, struct fi
     item->is_passive = !is_taken;
     if (hides_content(item->parent) || !is_entered) {
         close_item(item, ITEM_LEFT_OUT, NULL);
+        item->is_ignored = !hides_content(item->parent);
     }
     judge_entry(item, local, SIDE_LOCAL);
     judge_entry(item, stored, SIDE_STORED);

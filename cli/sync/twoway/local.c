@@ -18,6 +18,7 @@
 #include "cli/tree/disk/tick.h"
 #include "cli/sync/twoway/internal.h"
 #include "crypto/check.h"
+#include "node/base/clutter.h"
 #include "node/base/time_units.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
@@ -129,7 +130,9 @@ static bool digest_slot(const struct two_way *sync, const char *slot, struct dig
 static bool bring_back(const struct two_way *sync, const char *slot, const char *path) {
     struct digest digest = {0};
     const char *name;
-    (void)digest_slot(sync, slot, &digest);
+    if (digest_slot(sync, slot, &digest) && clutter_is_path(path)) {
+        return trash_take(sync, sync->swap, slot, path);
+    }
     const int parent = safe_open_parent(sync->root, path, &name);
     const bool is_beside = parent >= 0 && set_aside(sync, NULL, sync->swap, slot, parent, path, &digest);
     sys_close(parent);
@@ -162,7 +165,7 @@ static bool recover_slot(struct two_way *sync, const char *slot) {
     CHECK(rows_get_intent(&sync->base, key, path, &intent));
     const bool is_download = !intent.deletes && digest_equal(&digest, &intent.result.digest);
     const bool is_agreed = rows_get(&sync->base, key, path, &row) && digest_equal(&digest, &row.digest);
-    return is_download || is_agreed ? trash_take(sync, slot, path) : bring_back(sync, slot, path);
+    return is_download || is_agreed ? trash_take(sync, sync->swap, slot, path) : bring_back(sync, slot, path);
 }
 
 int local_recover(struct two_way *sync) {
@@ -240,7 +243,7 @@ static bool discard(const struct two_way *sync, const struct merge_item *item, c
     if (item->is_moved) {
         return unlinkat(sync->swap, slot, 0) == 0;
     }
-    return trash_take(sync, slot, item_entry(item)->path);
+    return trash_take(sync, sync->swap, slot, item_entry(item)->path);
 }
 
 /* A rename changes the ctime. local_check has just compared that. */
@@ -347,6 +350,16 @@ static void trash_file(const struct two_way_pass *pass, struct merge_item *item,
     }
     item->has_touched = true;
     retire(pass, item, slot);
+}
+
+/* The trash takes any content of junk, so it needs no inspection. If it stays, its directory does too. */
+void local_trash_junk(const struct two_way_pass *pass, const struct merge_item *item) {
+    const char *path = item_entry(item)->path, *name;
+    const int parent = safe_open_parent(pass->sync->root, path, &name);
+    if (parent < 0 || (!trash_take(pass->sync, parent, name, path) && errno != ENOENT)) {
+        (void)item_fail(item->parent, errno);
+    }
+    sys_close(parent);
 }
 
 /* ---- directories and metadata ------------------------------------------------------------------------------------ */

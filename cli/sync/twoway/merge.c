@@ -4,6 +4,7 @@
 #include "cli/tree/plan/file_time.h"
 #include "cli/sync/twoway/merge_internal.h"
 #include "crypto/check.h"
+#include "node/base/clutter.h"
 #include "node/system/libc.h"
 
 #define PRIVATE_FILE (S_IRUSR | S_IWUSR)
@@ -155,7 +156,7 @@ static enum merge_step step_for_file(const struct merge *m, const struct merge_i
         return stored ? STEP_FETCH : STEP_TRASH;
     }
     if (local && stored) {
-        return STEP_SET_ASIDE;
+        return clutter_is_path(local->path) ? STEP_FETCH : STEP_SET_ASIDE;
     }
     return local ? STEP_PUT : STEP_FETCH;
 }
@@ -300,6 +301,17 @@ static enum merge_step step_for_directory(const struct merge *m, const struct me
     return stored ? STEP_REMOVE : STEP_TRASH;
 }
 
+static const char *why_it_stays(const struct merge_item *directory) {
+    if (directory->step != STEP_NONE || directory->is_passive || !directory->has_ignored) {
+        return NULL;
+    }
+    if (directory->entry[SIDE_LOCAL]) {
+        return "it was deleted on another machine, but has ignored files here; move or delete them";
+    }
+    return "it was deleted here, but stays in the folder for its ignored files; ignore it too, or delete it with "
+           "'shoal rm -r'";
+}
+
 static void plan_directory(struct merge *m, struct merge_item *item) {
     struct agreed_row row;
     settle_directory(m, item);
@@ -307,6 +319,7 @@ static void plan_directory(struct merge *m, struct merge_item *item) {
     choose_mode(item, has_row ? &row : NULL);
     item->step = step_for_directory(m, item, has_row ? &row : NULL);
     keep_private(item);
+    item->cause = has_row ? why_it_stays(item) : NULL;
     if (item->step == STEP_HOLD && !item->has_content) {
         row.is_held = true;
         rows_put(m->base, item_path(item), &row);
@@ -315,7 +328,11 @@ static void plan_directory(struct merge *m, struct merge_item *item) {
 
 static void inform_parent(const struct merge_item *item) {
     struct merge_item *parent = item->parent;
+    if (item->is_junk) {
+        return;
+    }
     parent->has_content = true;
+    parent->has_ignored |= item->is_ignored;
     if (item->state == ITEM_LEFT_OUT || item->state == ITEM_FORBIDDEN) {
         parent->is_pinned = true;
     } else if ((item->state != ITEM_OPEN && item->state != ITEM_DONE) || item->step == STEP_WAIT) {

@@ -65,6 +65,8 @@ struct merge_item {
     enum merge_step step;
     enum item_flush flush;
     bool is_passive;    /* a directory that the filter takes only for its content */
+    bool is_ignored;    /* the filter leaves it out, but not its directory */
+    bool is_junk;       /* it is ignored, and goes to the trash if its directory is deleted */
     bool must_read;     /* the local file, for its digest */
     bool is_rewritten;  /* it has another stamp than its row, whatever its content */
     bool must_resolve;  /* the stored digest, which may not be that of the content */
@@ -78,7 +80,7 @@ struct merge_item {
     bool must_flush;    /* a local directory */
     bool must_repeat;   /* it is done, but needs a further pass */
     /* Of a directory, from the steps below it: */
-    bool is_needed, is_pinned, awaits, holds, loses_stored, has_content;
+    bool is_needed, is_pinned, has_ignored, awaits, holds, loses_stored, has_content;
     bool blocks[SIDES]; /* nothing can be written into it there */
 };
 

@@ -21,6 +21,7 @@
  * of a whole listing. */
 #define LISTED_PER_LOOKUP 16
 #define MANY_PATHS_MIN 64
+#define LISTINGS_MAX 4
 #define THIN_BYTES ((uint64_t)8 << 20) /* Thinning lists the whole trash, so a partial pass waits for this many. */
 #define HANDLE_MS 30000                /* A router may forget an older connection without notice. */
 
@@ -62,6 +63,7 @@ void pass_free(struct two_way_pass *pass) {
     pass->up.source_side.root = -1;
     transfer_release(&pass->up);
     scope_release(&pass->scope);
+    ignore_drop(pass->rules);
     key_set_clear(&pass->claimed);
     key_set_clear(&pass->claimed_sizes);
     free(pass);
@@ -217,18 +219,55 @@ static int connect_pass(struct two_way_pass *pass) {
     return transfer_connect(&pass->up.target_side);
 }
 
+/* Other rules may concern any path. */
+static void repeat_whole(struct two_way_pass *pass) {
+    pass->must_repeat = true;
+    if (pass->hooks.again) {
+        pass->hooks.again(pass->hooks.ctx, "");
+    }
+}
+
+/* The stored rules are known only after a listing. A second look at the local ones reveals a half-written file. */
+static int list_with_current_rules(struct two_way_pass *pass) {
+    for (int attempt = 0; attempt < LISTINGS_MAX; attempt++) {
+        TRY(read_listings(pass));
+        TRY(ignore_read_stored(pass));
+        TRY(ignore_refresh(pass));
+        if (!ignore_adopt(pass)) {
+            return CLI_DONE;
+        }
+        if (pass->up.is_partial) {
+            repeat_whole(pass);
+        }
+    }
+    cli_error("sync: the ignore rules of %s keep changing; retry", pass->up.from);
+    return CLI_FAILED;
+}
+
+static int take_local_rules(struct two_way_pass *pass) {
+    const uint64_t fingerprint = pass->sync->ignore.fingerprint;
+    const int exit_code = ignore_refresh(pass);
+    if (fingerprint != pass->sync->ignore.fingerprint && !scope_is_whole(&pass->scope)) {
+        repeat_whole(pass);
+    }
+    TRY(exit_code);
+    (void)ignore_adopt(pass);
+    return CLI_DONE;
+}
+
 int pass_begin(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     pass->is_entered = true;
     TRY(home_enter(sync));
     pass->up.source_side.root = sync->root;
+    TRY(take_local_rules(pass));
     TRY(connect_pass(pass));
     const uint64_t connections = shoal_connections(pass->up.target_side.shoal);
     const bool is_first = sync->home < 0;
     if (is_first || has_many_paths(pass)) {
         scope_make_whole(&pass->scope);
     }
-    TRY(read_listings(pass));
+    TRY(list_with_current_rules(pass));
     if (is_first) {
         TRY(home_create(sync, &pass->up.source));
     }
@@ -238,6 +277,7 @@ int pass_begin(struct two_way_pass *pass) {
     pass->has_steps = sync->root < 0;
     share_listings(pass);
     prepare_items(pass);
+    ignore_find_junk(pass);
     merge_mark_heirs(&pass->merge, &sync->heirs);
     pass->generation = sync->generation;
     if (!pass->up.is_partial || !merge_is_quiet(&pass->merge)) {
@@ -284,7 +324,13 @@ static int apply_copies(struct two_way_pass *pass) {
 
 static int apply_deletions(struct two_way_pass *pass) {
     for (struct merge_item *item = pass->merge.items + pass->merge.count - 1; item > pass->merge.items; item--) {
-        if (item->state == ITEM_OPEN && item->step == STEP_TRASH && !interrupt_came(pass->up.interrupt_fd)) {
+        const struct merge_item *deleted = item->is_junk ? item->parent : item;
+        if (deleted->state != ITEM_OPEN || deleted->step != STEP_TRASH || interrupt_came(pass->up.interrupt_fd)) {
+            continue;
+        }
+        if (item->is_junk) {
+            local_trash_junk(pass, item);
+        } else {
             local_apply(pass, item);
         }
     }
@@ -398,11 +444,14 @@ static void judge_deletions(struct two_way_pass *pass) {
 static int delete_and_confirm(struct two_way_pass *pass) {
     struct key_set keys = {0};
     confirmed_collect(&pass->merge, &keys);
-    const bool is_shared = confirm_share(pass, &keys);
+    int rc = confirm_share(pass, &keys);
     const int exit_code = run_steps(pass, true);
-    if (!is_shared && exit_code == CLI_DONE && !confirm_share(pass, &keys)) {
-        cli_warning("other machines may hold these deletions, because the confirmation is not stored: %s",
-                    shoal_error());
+    if (rc != 0 && exit_code == CLI_DONE) {
+        rc = confirm_share(pass, &keys);
+    }
+    if (rc != 0 && exit_code == CLI_DONE) {
+        cli_warning("the confirmation is not stored, so other machines may hold these deletions: %s",
+                    shoal_status_text(rc));
     }
     key_set_clear(&keys);
     return exit_code;
@@ -426,8 +475,29 @@ static int run_deletions(struct two_way_pass *pass) {
     return exit_code;
 }
 
+/* The pass itself may have fetched, stored or deleted the shared rules. */
+static int review_rules(struct two_way_pass *pass) {
+    const uint64_t key = rows_key((struct row_path){IGNORE_SHARED_PATH, false});
+    EACH_ITEM(item, pass) {
+        if (item->key == key && item->state == ITEM_DONE) {
+            ignore_forget_stored(pass->sync);
+        }
+    }
+    const int exit_code = ignore_refresh(pass);
+    if (pass->rules != pass->sync->ignore.rules) {
+        repeat_whole(pass);
+    }
+    return exit_code;
+}
+
+/* A user may have ignored a directory during the listing, and then deleted it. */
 int pass_run_deletions(struct two_way_pass *pass) {
+    TRY(review_rules(pass));
+    if (pass->hooks.postponed || !has_own_base(pass)) {
+        return CLI_DONE;
+    }
     TRY(run_deletions(pass));
+    TRY(review_rules(pass));
     return pass->sync->params.watches ? CLI_DONE : home_note_allow_empty(pass->sync);
 }
 

@@ -172,20 +172,20 @@ int store_read_record(struct two_way_pass *pass, struct stored_record *record) {
     struct shoal_op *get = shoal_get(pass->up.target_side.shoal, name_of_record(pass, record, name),
                                      SHOAL_OPTIONS(shoal_get_options, .raw = false));
     buf_init(&record->content, record->size_max);
-    int rc = receive_record(get, record);
-    if (record->content.error != 0) {
-        cli_warning("%s is larger than %zu bytes, so it is not used", name, record->size_max);
-        rc = SHOAL_ERR_TOO_LARGE;
-    } else if (rc == SHOAL_ERR_NOT_FOUND) {
-        rc = 0;
-    } else {
-        (void)transfer_report(&pass->up, get, rc);
+    const int rc = receive_record(get, record);
+    int exit_code = CLI_DONE;
+    if (shoal_status_is_transient(rc) || rc == SHOAL_ERR_ABORTED) {
+        exit_code = transfer_report(&pass->up, get, rc);
+    } else if (record->content.error != 0) {
+        cli_warning("%s is not used: it is larger than %zu bytes", name, record->size_max);
+    } else if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
+        cli_warning("%s is not used: %s", name, shoal_op_error(get));
     }
-    if (rc != 0) {
+    if (rc != 0 || record->content.error != 0) {
         buf_release(&record->content);
     }
     shoal_op_free(get);
-    return rc;
+    return exit_code;
 }
 
 int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content) {

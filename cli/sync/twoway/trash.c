@@ -37,16 +37,16 @@ static bool move_below(int directory, char *path, int from_directory, const char
     return is_moved;
 }
 
-bool trash_take(const struct two_way *sync, const char *slot, const char *path) {
+bool trash_take(const struct two_way *sync, int directory, const char *name, const char *path) {
     char time[TIME_NAME_SIZE], suffix[TIME_NAME_SIZE] = "", target[2 * PATH_MAX];
     name_of_time(sys_wall_ms(), time);
     for (unsigned attempt = 2; attempt < ATTEMPTS_MAX; attempt++) {
         (void)snprintf(target, sizeof(target), HOME_TRASH "/%s%s/%s", time, suffix, path);
-        if (move_below(sync->home, target, sync->swap, slot)) {
+        if (move_below(sync->home, target, directory, name)) {
             return true;
         }
         if (space_is_error(errno)) {
-            return unlinkat(sync->swap, slot, 0) == 0;
+            return unlinkat(directory, name, 0) == 0;
         }
         if (errno != EEXIST && errno != ENOTDIR && errno != ELOOP) {
             return false;

@@ -72,6 +72,8 @@ void two_way_close(struct two_way *sync) {
     key_set_clear(&sync->failed_large);
     key_set_clear(&sync->unfitting_large);
     key_set_clear(&sync->heirs);
+    key_set_clear(&sync->confirmed);
+    ignore_release(&sync->ignore);
     sys_close(sync->watcher_lock);
     CHECK(pthread_mutex_destroy(&sync->mutex) == 0);
     free(sync);
@@ -129,7 +131,7 @@ static int run_phases(struct two_way_pass *pass) {
     TRY(pass_begin(pass));
     TRY(pass_run_batches(pass));
     delay_failed_large_files(pass);
-    return pass->hooks.postponed ? CLI_DONE : pass_run_deletions(pass);
+    return pass_run_deletions(pass);
 }
 
 static int run_pass(struct two_way_pass *pass) {

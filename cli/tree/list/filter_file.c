@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "crypto/count_of.h"
 #include "crypto/prefix.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/clutter.h"
 #include "node/base/codec.h"
 
 #define LINE_SIZE PATH_MAX
@@ -258,6 +260,35 @@ static void add_literal(struct filter_reader *r, const char *line) {
     (void)filter_add(r->filter, negates ? FILTER_INCLUDE : FILTER_EXCLUDE, pattern, r->file);
 }
 
+static bool is_junk_line(const char *line) {
+    char copy[LINE_SIZE];
+    (void)snprintf(copy, sizeof(copy), "%s", line);
+    return strcasecmp(find_pattern(copy), ":junk") == 0;
+}
+
+/* The locks of office programs are no junk: they are why a colleague gets a document read-only. */
+static void add_junk(struct filter_reader *r) {
+    static const char *const patterns[] = {/* swap files and backups of editors */
+                                           ".*.sw[a-p]", ".*.kate-swp", "#*#", ".#*", "*~", ".goutputstream-*",
+                                           /* partial downloads */
+                                           "*.part", "*.partial", "*.crdownload", "*.opdownload", "*.download",
+                                           /* temporary files of office programs */
+                                           "*.tmp", "*.TMP", "*.sb-*-*",
+                                           /* deleted files that are still open */
+                                           ".fuse_hidden*", ".nfs[0-9a-f][0-9a-f][0-9a-f][0-9a-f]*"};
+    const size_t first = r->filter->count;
+    r->kind = FILTER_EXCLUDE;
+    for (size_t i = 0; i < COUNT_OF(patterns); i++) {
+        add_rule(r, patterns[i]);
+    }
+    for (size_t i = 0; clutter_pattern(i); i++) {
+        add_rule(r, clutter_pattern(i));
+    }
+    for (size_t i = first; i < r->filter->count; i++) {
+        r->filter->rules[i].is_junk = true;
+    }
+}
+
 static void add_readings(struct filter_reader *r, const char *line) {
     char copy[LINE_SIZE];
     if ((size_t)snprintf(copy, sizeof(copy), "%s", line) >= sizeof(copy)) {
@@ -270,6 +301,10 @@ static void add_readings(struct filter_reader *r, const char *line) {
         return;
     }
 
+    if (is_junk_line(text)) {
+        add_junk(r);
+        return;
+    }
     if (is_unsupported_rule(r, text)) {
         refuse(r, "this rule of rsync or rclone is not supported: write '- PATTERN' or '+ PATTERN'");
     } else if (text[0] == '!' && r->has_plus) {
@@ -333,10 +368,14 @@ bool filter_file_add(struct filter *filter, const char *file, char *text, struct
         r.is_rsync |= sign != '\0';
         r.has_plus |= sign == '+';
     }
-    for (size_t number = 1; text && !r.cause; number++) {
+    *ret_error = (struct filter_file_error){0};
+    for (size_t number = 1; text; number++) {
         char *line = strsep(&text, "\n");
+        r.cause = NULL;
         add_line(&r, line, number);
-        *ret_error = (struct filter_file_error){.line = number, .text = line, .cause = r.cause};
+        if (r.cause && !ret_error->cause) {
+            *ret_error = (struct filter_file_error){.line = number, .text = line, .cause = r.cause};
+        }
     }
-    return !r.cause;
+    return !ret_error->cause;
 }

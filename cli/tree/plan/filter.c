@@ -314,6 +314,15 @@ static struct pattern_match match(const struct filter_rule *rule, const char *pa
     return result;
 }
 
+/* Most lines of a file are a name at any depth, which needs no automaton. `name` is the last component of the path. */
+static bool matches_exactly(const struct filter_rule *rule, const char *path, size_t size, const char *name,
+                            bool is_directory) {
+    if (rule->count != 2 || rule->windows || strcmp(rule->components, ANY_DEPTH) != 0) {
+        return match(rule, path, size, is_directory).exactly;
+    }
+    return (is_directory || !rule->directories_only) && name_matches(rule, rule->components + sizeof(ANY_DEPTH), name);
+}
+
 /* All rules from one file count as one option. */
 static size_t end_of_option(const struct filter *f, size_t first) {
     size_t end = first + 1;
@@ -329,11 +338,14 @@ static bool file_excludes(const struct filter *f, size_t first, const char *path
     size_t total = strlen(path);
 
     for (size_t size = 0; size < total;) {
+        const size_t start = size + (size > 0);
+        char name[PATH_MAX];
         size += 1 + strcspn(path + size + 1, "/");
+        (void)snprintf(name, sizeof(name), "%.*s", (int)(size - start), path + start);
         struct filter_rule *decisive = NULL;
         for (size_t i = 0; i < end - first && !decisive; i++) {
             struct filter_rule *rule = &f->rules[f->rules[first].first_wins ? first + i : end - 1 - i];
-            if (match(rule, path, size, size < total || is_directory).exactly) {
+            if (matches_exactly(rule, path, size, name, size < total || is_directory)) {
                 decisive = rule;
             }
         }

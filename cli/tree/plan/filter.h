@@ -27,6 +27,7 @@ struct filter_rule {
     size_t line;       /* in the file; the readings of one line are adjacent */
     bool first_wins;   /* of the file's lines */
     bool is_undecoded; /* the encoding of the line is unknown */
+    bool is_junk;      /* it is from the line ":junk" */
     locale_t utf8;     /* in which '?' and brackets match whole characters; 0 if it is not needed or not installed */
     char *components;  /* `count` terminated patterns, one after another */
     size_t count;
