@@ -156,7 +156,7 @@ static void note_item(struct judgement *j, const struct merge_item *item) {
     const bool is_refused = item->state == ITEM_FORBIDDEN && target == SIDE_LOCAL;
     const bool is_planned = item->state == ITEM_OPEN && step_copies(item->step) && !item->blocks[target];
     if ((item->state == ITEM_DONE && item->step != STEP_SET_ASIDE) || item->step == STEP_HOLD) {
-        j->created += !item->entry[target] && step_copies(item->step);
+        j->created += !item->entry[target] && step_copies(item->step) && !item->source;
     } else if (is_refused || is_planned || item->is_obstructed) {
         note_survivor(j, source->path, &source->digest);
         j->created += !item->entry[target];

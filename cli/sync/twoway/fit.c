@@ -10,7 +10,7 @@
 #define SIZE_MAX_BYTES ((uint64_t)1 << 48) /* Sums of sizes must not overflow. */
 
 static bool takes_space(struct merge_item *item) {
-    return merge_is_due(item, false) && step_downloads(item->step);
+    return merge_is_due(item, false) && step_downloads(item->step) && !merge_is_due_rename(item);
 }
 
 static uint64_t bytes_for(const struct merge_item *item, uint64_t block_bytes) {

@@ -15,7 +15,7 @@
 #define IGNORE_SHARED_PATH ".shoalignore"
 #define IGNORE_OWN_PATH TWO_WAY_HOME "/ignore"
 #define SLOT_NAME_SIZE 64
-#define LARGE_PASSES_MAX 4
+#define BACKGROUND_PASSES_MAX 4
 
 struct two_way_counts {
     uint64_t stored, fetched, removed, trashed, size, sent, already_stored; /* these add up over passes */
@@ -32,7 +32,17 @@ struct ignore_state {
     uint64_t stored_stamp, polled_stamp;
 };
 
-/* Only the holder of `mutex` uses the rest. A pass of large files releases it while it reads and copies. */
+/* Of a watcher. A path is claimed while a pass has it, and queued while it waits for one of them. */
+struct background {
+    struct two_way_pass *passes[BACKGROUND_PASSES_MAX];
+    struct tree_entries queue;
+    struct key_set queued_sizes;   /* of the files to be copied, until a later pass has seen them */
+    struct key_set failed;         /* the fingerprints of items */
+    struct key_set unfitting;      /* those of them that lack space */
+    uint64_t retry_ms, backoff_ms; /* of those */
+};
+
+/* Only the holder of `mutex` uses the rest. A pass in the background releases it while it reads and copies. */
 struct two_way {
     struct two_way_params params;
     struct tree source; /* the directory, with the kind of store.c */
@@ -57,15 +67,13 @@ struct two_way {
     struct key_set confirmed; /* from the record with this stamp */
     uint64_t confirmed_stamp;
     bool is_decision; /* see merge_options */
-    struct two_way_pass *large[LARGE_PASSES_MAX];
-    struct key_set failed_large;
-    struct key_set unfitting_large; /* those of them that lack space */
-    uint64_t retry_ms, backoff_ms;  /* of those */
-    struct key_set heirs;           /* from merge_find_heirs */
-    uint64_t lent_bytes;            /* that the spare file has given up for the base */
-    uint64_t unthinned_bytes;       /* in the trash */
-    struct two_way_counts counts;   /* of a single run */
-    struct shoal *spare;            /* the handle of the last pass, or NULL; no large pass uses it */
+    struct background background;
+    bool is_stopping;
+    struct key_set heirs;         /* from merge_find_heirs */
+    uint64_t lent_bytes;          /* that the spare file has given up for the base */
+    uint64_t unthinned_bytes;     /* in the trash */
+    struct two_way_counts counts; /* of a single run */
+    struct shoal *spare;          /* the handle of the last pass, or NULL; no background pass uses it */
     uint64_t spare_until_ms;
     struct json_writer json;
     struct sync_status *status;
@@ -82,9 +90,9 @@ struct two_way_pass {
     struct reuse_index reusable;
     struct merge merge;
     uint64_t generation;
-    bool is_entered, is_large, must_repeat, has_steps;
+    bool is_entered, is_background, must_repeat, has_steps;
     struct two_way_counts counts;
-    /* Of a pass of large files: */
+    /* In the background: */
     pthread_t thread;
     struct key_set claimed, claimed_sizes;
     bool has_ended;
@@ -127,9 +135,13 @@ bool evidence_covers_puts(struct two_way_pass *pass, uint64_t connections);
 
 /* pass.c */
 struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks);
-bool pass_is_claimed(const struct two_way *sync, uint64_t key); /* by a pass of large files */
+/* If not, another pass has emptied the base or changed the rules since its listings. */
+bool pass_has_own_base(const struct two_way_pass *pass);
 int pass_begin(struct two_way_pass *pass);
+/* One of these three follows. They copy all files; only a few small ones; or the local saves, the smallest first. */
 int pass_run_batches(struct two_way_pass *pass);
+int pass_run_foreground(struct two_way_pass *pass);
+int pass_run_saves(struct two_way_pass *pass);
 int pass_run_deletions(struct two_way_pass *pass);
 void pass_tidy(struct two_way_pass *pass);   /* the trash and the spare space, after its last step */
 void pass_shrink(struct two_way_pass *pass); /* to the items that its claimed files need */
@@ -141,6 +153,21 @@ typedef bool item_test(struct merge_item *item);
 int pass_run_workers(struct two_way_pass *pass, item_test *takes, item_work *work);
 /* Ends an item with an errno, which is printed when the pass ends. Returns CLI_FAILED. */
 int item_fail(struct merge_item *item, int error);
+void pass_note_copies(const struct two_way_pass *pass); /* for a watcher's `copied` */
+
+/* background.c */
+bool background_has_claimed(const struct two_way *sync, uint64_t key);
+bool background_is_busy(const struct two_way *sync);
+void background_list_sizes(const struct two_way *sync, struct key_set *out); /* of the files that it has yet to copy */
+void background_delay_failed(const struct two_way_pass *pass);
+bool background_has_bulk(const struct two_way_pass *pass);
+/* Takes over a pass that has bulk. Returns false if it has only queued those paths, and the caller keeps the pass. */
+bool background_start(struct two_way_pass *pass);
+void background_queue(struct two_way *sync, const struct merge_item *item);
+void background_release_queue(const struct two_way_pass *pass);
+void background_collect(struct two_way *sync, struct tree_counts *counts); /* the passes that have ended */
+void background_wait(struct two_way *sync);                                /* without the mutex */
+void background_release(struct background *background);
 
 /* read.c */
 int read_listings(struct two_way_pass *pass);
@@ -154,7 +181,8 @@ void local_name_slot(const struct merge_item *item, char out[SLOT_NAME_SIZE]);
 /* Returns whether the local path is as listed, and may be replaced now. */
 bool local_check(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name);
 void local_install(const struct two_way_pass *pass, struct merge_item *item, const char *slot);
-void local_apply(const struct two_way_pass *pass, struct merge_item *item); /* any step that needs no download */
+void local_apply(const struct two_way_pass *pass, struct merge_item *item);  /* any step that needs no download */
+bool local_rename(const struct two_way_pass *pass, struct merge_item *item); /* from its source */
 void local_trash_junk(const struct two_way_pass *pass, const struct merge_item *item);
 arrival_test local_has_arrived; /* takes the sync */
 int local_recover(struct two_way *sync);

@@ -270,6 +270,7 @@ void merge_remove(struct merge *m, bool (*selects)(const struct tree_entry *entr
     for (struct merge_item *item = old; item < old + m->count; item++) {
         if (!selects(item_entry(item))) {
             *next = *item;
+            next->source = NULL;
             next->parent = item->parent ? item->parent->parent : NULL;
             item->parent = next++; /* Its content finds the new item here. */
         }
@@ -354,9 +355,16 @@ static uint64_t size_of(const struct merge_item *item, enum side side) {
     return item->entry[side] ? item->entry[side]->size : 0;
 }
 
-/* The plan of a file needs the directories above it, and its conflict copies. */
+uint64_t merge_larger_size(const struct merge_item *item) {
+    return MAX(size_of(item, SIDE_LOCAL), size_of(item, SIDE_STORED));
+}
+
+/* The plan of a file needs the directories above it, and its conflict copies. A rename needs both of its paths. */
 static bool may_wait_for_later_batch(const struct merge_item *item) {
-    return !item_entry(item)->is_directory && !conflict_is_name(sys_base_name(item_entry(item)->path));
+    if (item_entry(item)->is_directory || item->source || item->is_source) {
+        return false;
+    }
+    return !conflict_is_name(sys_base_name(item_entry(item)->path));
 }
 
 bool merge_admit(struct merge *m, struct batch_limits limits) {
@@ -366,17 +374,78 @@ bool merge_admit(struct merge *m, struct batch_limits limits) {
         if (item->state != ITEM_NEW) {
             continue;
         }
-        const uint64_t size = MAX(size_of(item, SIDE_LOCAL), size_of(item, SIDE_STORED));
         const bool is_full = files >= limits.files || bytes >= limits.bytes;
         if (is_full && may_wait_for_later_batch(item)) {
             has_more = true;
-        } else if (!find_needs(m, item)) {
-            item->state = ITEM_OPEN;
-        } else if (size < limits.large_size) {
-            item->state = ITEM_OPEN;
-            files++;
-            bytes += size;
+            continue;
         }
+        if (find_needs(m, item) && !item->source) {
+            files++;
+            bytes += merge_larger_size(item);
+        }
+        item->state = ITEM_OPEN;
     }
     return has_more;
+}
+
+/* The files of one class have sizes between two powers of two. */
+#define SIZE_CLASSES 65
+
+struct size_classes {
+    uint64_t files[SIZE_CLASSES], bytes[SIZE_CLASSES];
+};
+
+static unsigned class_of(uint64_t size) {
+    return size == 0 ? 0 : SIZE_CLASSES - 1 - (unsigned)__builtin_clzll(size);
+}
+
+/* Returns the first class that exceeds the limits, together with the smaller ones. */
+static unsigned find_bulk(const struct size_classes *classes, struct batch_limits limits) {
+    uint64_t files = 0, bytes = 0;
+    for (unsigned class = 0; class < SIZE_CLASSES; class ++) {
+        files += classes->files[class];
+        bytes += classes->bytes[class];
+        if (files > limits.files || bytes > limits.bytes) {
+            return class;
+        }
+    }
+    return SIZE_CLASSES;
+}
+
+static bool is_edit(const struct merge_item *item) {
+    return item->entry[SIDE_LOCAL] && item->entry[SIDE_STORED];
+}
+
+/* Edits have limits of their own, so that no crowd of new files takes them along. */
+void merge_admit_small(struct merge *m, struct batch_limits limits) {
+    struct size_classes classes[2] = {0};
+    for (struct merge_item *item = m->items; item < m->items + m->count; item++) {
+        if (item->state != ITEM_NEW) {
+            continue;
+        }
+        const uint64_t size = merge_larger_size(item);
+        const bool is_free = !find_needs(m, item) || item->source;
+        if (is_free || (size <= limits.bytes && !may_wait_for_later_batch(item))) {
+            item->state = ITEM_OPEN;
+            continue;
+        }
+        classes[is_edit(item)].files[class_of(size)]++;
+        classes[is_edit(item)].bytes[class_of(size)] += MIN(size, limits.bytes + 1);
+    }
+    const unsigned bulk[] = {find_bulk(&classes[false], limits), find_bulk(&classes[true], limits)};
+    for (struct merge_item *item = m->items; item < m->items + m->count; item++) {
+        if (item->state == ITEM_NEW && class_of(merge_larger_size(item)) < bulk[is_edit(item)]) {
+            item->state = ITEM_OPEN;
+        }
+    }
+}
+
+void merge_keep_saves(struct merge *m) {
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        if (item->state != ITEM_NEW || item_entry(item)->is_directory) {
+            continue;
+        }
+        (void)find_needs(m, item);
+        item->state = item->must_read ? ITEM_NEW : ITEM_DEFERRED;
+    }
 }

@@ -2,7 +2,8 @@
  * no user can write it by its name, and is inspected there:
  *
  *   new file ──▶ slot ◀── exchange ──▶ path          slot ──as listed──▶ trash, unless it has moved
- *                                                         └──edited───▶ a conflict name beside its path */
+ *                                                         └──edited───▶ a conflict name beside its path
+ *   old path ──▶ slot ──as listed──▶ new path */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -153,7 +154,7 @@ static bool recover_slot(struct two_way *sync, const char *slot) {
     struct intent_row intent;
     struct agreed_row row;
     struct digest digest;
-    if (pass_is_claimed(sync, key)) {
+    if (background_has_claimed(sync, key)) {
         return true;
     }
     if (!path) {
@@ -247,6 +248,12 @@ static bool discard(const struct two_way *sync, const struct merge_item *item, c
 }
 
 /* A rename changes the ctime. local_check has just compared that. */
+static bool is_slot_as_listed(const struct two_way_pass *pass, const struct tree_entry *local, const struct stat *st) {
+    const bool is_same_inode = st->st_ino == local->inode || pass->merge.volume.basis != VOLUME_NATIVE;
+    return is_same_inode && !S_ISDIR(st->st_mode) && (uint64_t)st->st_size == local->size &&
+           metadata_time_of(&st->st_mtim) == local->metadata.mtime_ns;
+}
+
 static void retire(const struct two_way_pass *pass, struct merge_item *item, const char *slot) {
     const struct tree_entry *local = item->entry[SIDE_LOCAL];
     struct stat st;
@@ -254,9 +261,7 @@ static void retire(const struct two_way_pass *pass, struct merge_item *item, con
         (void)item_fail(item, errno == ENOENT ? EIO : errno);
         return;
     }
-    const bool is_same_inode = st.st_ino == local->inode || pass->merge.volume.basis != VOLUME_NATIVE;
-    const bool is_as_listed = is_same_inode && !S_ISDIR(st.st_mode) && (uint64_t)st.st_size == local->size &&
-                              metadata_time_of(&st.st_mtim) == local->metadata.mtime_ns;
+    const bool is_as_listed = is_slot_as_listed(pass, local, &st);
     if (!(is_as_listed ? discard(pass->sync, item, slot) : bring_back(pass->sync, slot, local->path))) {
         (void)item_fail(item, errno);
     }
@@ -341,15 +346,22 @@ void local_install(const struct two_way_pass *pass, struct merge_item *item, con
     sys_close(parent);
 }
 
+/* Returns false if the item has failed. */
+static bool move_to_slot(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name,
+                         char out[SLOT_NAME_SIZE]) {
+    local_name_slot(item, out);
+    item->has_touched = renameat(parent, name, pass->sync->swap, out) == 0;
+    if (!item->has_touched) {
+        (void)item_fail(item, errno);
+    }
+    return item->has_touched;
+}
+
 static void trash_file(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {
     char slot[SLOT_NAME_SIZE];
-    local_name_slot(item, slot);
-    if (renameat(parent, name, pass->sync->swap, slot) != 0) {
-        (void)item_fail(item, errno);
-        return;
+    if (move_to_slot(pass, item, parent, name, slot)) {
+        retire(pass, item, slot);
     }
-    item->has_touched = true;
-    retire(pass, item, slot);
 }
 
 /* The trash takes any content of junk, so it needs no inspection. If it stays, its directory does too. */
@@ -441,4 +453,66 @@ void local_apply(const struct two_way_pass *pass, struct merge_item *item) {
     if (item->state == ITEM_OPEN) {
         item->state = ITEM_APPLIED;
     }
+}
+
+/* ---- renames ----------------------------------------------------------------------------------------------------- */
+
+struct tree_place {
+    int parent;
+    const char *name;
+};
+
+/* The slot hides the file until it has the mode of its new path. A chmod without need would change the mask of an ACL.
+ * Returns false if it is not the listed file any more. */
+static bool describe_slot(const struct two_way_pass *pass, struct merge_item *item, const char *slot,
+                          struct stat *out) {
+    const struct merge_item *source = item->source;
+    const struct tree_entry *stored = item->entry[SIDE_STORED];
+    const int swap = pass->sync->swap;
+    if (fstatat(swap, slot, out, AT_SYMLINK_NOFOLLOW) != 0 ||
+        !is_slot_as_listed(pass, source->entry[SIDE_LOCAL], out)) {
+        return false;
+    }
+    item->mode = item->mode == MODE_UNKNOWN ? source->local_mode : item->mode;
+    const bool has_mode = source->local_mode == MODE_UNKNOWN || source->local_mode == item->mode;
+    if (has_mode && volume_same_time(&pass->merge.volume, entry_modified_ns(stored), (int64_t)source->local_time_ns)) {
+        return true;
+    }
+    struct merge_item described = *item;
+    described.local_mode = source->local_mode;
+    adjust(pass, &described, swap, slot);
+    return described.state == ITEM_OPEN && fstatat(swap, slot, out, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+static bool rename_file(const struct two_way_pass *pass, struct merge_item *item, struct tree_place from,
+                        struct tree_place to) {
+    struct merge_item *source = item->source;
+    const int swap = pass->sync->swap;
+    char slot[SLOT_NAME_SIZE];
+    struct stat st;
+    if (!local_check(pass, item, to.parent, to.name) || !local_check(pass, source, from.parent, from.name)) {
+        return false;
+    }
+    if (!move_to_slot(pass, source, from.parent, from.name, slot)) {
+        return false;
+    }
+    if (describe_slot(pass, item, slot, &st) && local_rename_new(swap, slot, to.parent, to.name)) {
+        stamp_download(pass, item, &st, to.parent, to.name);
+        item->has_touched = source->is_moved = true;
+        item->state = source->state = ITEM_APPLIED;
+        return true;
+    }
+    source->state = ITEM_STALE; /* If the file stays in its slot, the next pass recovers it. */
+    (void)local_rename_new(swap, slot, from.parent, from.name);
+    return false;
+}
+
+bool local_rename(const struct two_way_pass *pass, struct merge_item *item) {
+    struct tree_place from, to;
+    from.parent = safe_open_parent(pass->sync->root, item_entry(item->source)->path, &from.name);
+    to.parent = safe_open_parent(pass->sync->root, item_entry(item)->path, &to.name);
+    const bool is_renamed = from.parent >= 0 && to.parent >= 0 && rename_file(pass, item, from, to);
+    sys_close(to.parent);
+    sys_close(from.parent);
+    return is_renamed;
 }

@@ -431,21 +431,35 @@ static struct agreed_row result_of(const struct merge_item *item) {
     return row;
 }
 
+static void write_intent(struct merge *m, const struct merge_item *item) {
+    const enum side target = step_target(item->step);
+    struct intent_row intent = {target, step_deletes(item->step), item->stamp[target], {0}};
+    if (!intent.deletes) {
+        intent.result = result_of(item);
+        intent.result.time_ns[SIDE_LOCAL] = intent.result.time_ns[SIDE_STORED];
+    }
+    rows_put_intent(m->base, item_path(item), &intent);
+}
+
+bool merge_is_due_rename(struct merge_item *item) {
+    const struct merge_item *source = item->source;
+    if (!merge_is_due(item, false) || item->step != STEP_FETCH) {
+        return false;
+    }
+    return source && source->state == ITEM_OPEN && source->step == STEP_TRASH;
+}
+
 void merge_write_intents(struct merge *m, bool deletes) {
     for (struct merge_item *item = m->items; item < m->items + m->count; item++) {
-        const enum side target = step_target(item->step);
-        const bool creates = step_copies(item->step) && !item->entry[target];
+        const bool creates = step_copies(item->step) && !item->entry[step_target(item->step)];
         const bool changes_file =
             !item_entry(item)->is_directory && (step_copies(item->step) || step_deletes(item->step));
-        if (!merge_is_due(item, deletes) || !(creates || changes_file)) {
-            continue;
+        if (merge_is_due(item, deletes) && (creates || changes_file)) {
+            write_intent(m, item);
         }
-        struct intent_row intent = {target, step_deletes(item->step), item->stamp[target], {0}};
-        if (!intent.deletes) {
-            intent.result = result_of(item);
-            intent.result.time_ns[SIDE_LOCAL] = intent.result.time_ns[SIDE_STORED];
+        if (merge_is_due_rename(item)) {
+            write_intent(m, item->source);
         }
-        rows_put_intent(m->base, item_path(item), &intent);
     }
 }
 

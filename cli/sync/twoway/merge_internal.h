@@ -54,6 +54,7 @@ enum __attribute__((packed)) item_flush {
 struct merge_item {
     struct tree_entry *entry[SIDES]; /* NULL: it is absent */
     struct merge_item *parent;
+    struct merge_item *source; /* the old path of a renamed file, whose local file takes the place of a download */
     uint64_t key, stamp[SIDES];
     uint64_t local_time_ns;    /* this, the stamps and `local_mode` follow the steps */
     uint64_t received_bytes;   /* of its download, or of an interrupted one */
@@ -76,6 +77,8 @@ struct merge_item {
     bool lacks_space;   /* it has failed for that reason */
     bool is_heir;       /* its download takes the space of its old path, or it is a directory above such a file */
     bool is_moved;      /* it is to be trashed, but the directory has it under a new path */
+    bool is_source;     /* of another item */
+    bool awaits_source; /* it is deferred, because the deletion of its old path may follow */
     bool has_touched;   /* its local step may have had an effect */
     bool must_flush;    /* a local directory */
     bool must_repeat;   /* it is done, but needs a further pass */
@@ -136,6 +139,11 @@ static inline void item_lacks_space(struct merge_item *item, int error) {
     item->lacks_space = item->is_obstructed = true;
 }
 
+/* Its step has not run yet, but may in a later pass. */
+static inline bool item_is_waiting(const struct merge_item *item) {
+    return item->state == ITEM_OPEN && item->step != STEP_NONE && item->step != STEP_HOLD;
+}
+
 static inline bool step_deletes(enum merge_step step) {
     return step == STEP_REMOVE || step == STEP_TRASH;
 }
@@ -156,7 +164,6 @@ static inline enum side step_target(enum merge_step step) {
 
 struct batch_limits {
     uint64_t files, bytes;
-    uint64_t large_size; /* Such files stay new. */
 };
 
 uint64_t stamp_of_local(const struct volume *volume, uint64_t inode, uint64_t size, uint64_t mtime_ns,
@@ -168,9 +175,13 @@ void merge_begin(struct merge *m, struct tree_entries *listings[SIDES], struct t
 /* Drops the items of the files whose entries the function selects. */
 void merge_remove(struct merge *m, bool (*selects)(const struct tree_entry *entry));
 void merge_release(struct merge *m);
-bool merge_is_quiet(const struct merge *m); /* both sides are as the base has them */
+bool merge_is_quiet(const struct merge *m);                /* both sides are as the base has them */
+uint64_t merge_larger_size(const struct merge_item *item); /* of its two files */
 /* Opens a batch of items. Returns whether another call would open more. */
 bool merge_admit(struct merge *m, struct batch_limits limits);
+/* Opens the items that need no transfer, and the smallest others within the limits. The bulk stays new. */
+void merge_admit_small(struct merge *m, struct batch_limits limits);
+void merge_keep_saves(struct merge *m); /* defers the files that have not been written in the directory */
 
 /* ---- unseen.c ---- */
 
@@ -189,6 +200,7 @@ void merge_plan_directories(struct merge *m);
 const char *merge_find_stored_copy(const struct merge *m, const struct merge_item *item);
 /* Whether the step can run now. Call it in the order of the items. */
 bool merge_is_due(struct merge_item *item, bool deletes);
+bool merge_is_due_rename(struct merge_item *item); /* its step is due, and its source can take it */
 void merge_write_intents(struct merge *m, bool deletes);
 /* Writes the results to the base. Those of puts stay intents, unless a bookmark covers them. Returns whether a result
  * needs a further pass. */
@@ -204,6 +216,15 @@ void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_s
 typedef bool arrival_test(void *ctx, const char *path, const struct agreed_row *row);
 /* Follows merge_judge, and leaves `is_moved` only to the files whose new path passes the test. */
 void merge_confirm_moves(struct merge *m, arrival_test *has_arrived, void *ctx);
+
+/* ---- moves.c ---- */
+
+/* These two precede the first batch. The first sets `source`, and the second `awaits_source`. */
+void moves_pair(struct merge *m);
+void moves_defer_halves(struct merge *m);
+/* Before merge_record: visits each file that has returned to its old path with an edit. */
+typedef void missed_edit_visitor(void *ctx, const char *path, const char *new_path);
+void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, void *ctx);
 
 /* ---- confirmed.c ---- */
 

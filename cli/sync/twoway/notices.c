@@ -26,10 +26,11 @@ static void put_notice(struct two_way *sync, const char *path, const char *new_p
     }
 }
 
-void notice_rename(struct two_way *sync, const char *path, const char *new_path) {
+void notice_rename(void *ctx, const char *path, const char *new_path) {
+    struct two_way *sync = ctx;
     const char *root = sync->params.directory->root;
-    cli_warning("%s/%s was edited here while another machine renamed it to %s; copy your changes there, and delete it",
-                root, path, new_path);
+    cli_warning("%s/%s was edited on one machine, and renamed to %s on another; only the old name has the edit", root,
+                path, new_path);
     if (base_count(&sync->base, BASE_NOTICE) < NOTICES_MAX) {
         put_notice(sync, path, new_path, false);
     }

@@ -16,7 +16,11 @@
 /* The base is stored after each batch, so a killed run repeats at most one. */
 #define BATCH_FILES 8192
 #define BATCH_BYTES ((uint64_t)1 << 30)
-#define LARGE_SIZE ((uint64_t)8 << 20)
+/* A watcher copies this much of the edits, and of the other files, before it looks at further changes. */
+#define FOREGROUND_FILES 64
+#define FOREGROUND_BYTES ((uint64_t)256 << 10)
+#define SAVES_BYTES_MAX ((uint64_t)64 << 20) /* No interrupt ends the reading of a file. */
+#define SAVES_GROWTH 4
 /* The lookup of a path takes a round trip, and queries each partition of the bucket. It costs more than this many names
  * of a whole listing. */
 #define LISTED_PER_LOOKUP 16
@@ -73,11 +77,13 @@ static bool is_needless(const struct tree_entry *entry) {
     return entry->hints.is_needless;
 }
 
-/* A rival for a directory's name can obstruct it, and the content of a larger file can be reused. */
+/* A rival for a directory's name can obstruct it, a conflict copy can save another, and the content of a larger file
+ * can be reused. */
 void pass_shrink(struct two_way_pass *pass) {
     EACH_ITEM(item, pass) {
         const bool is_rival = item + 1 != merge_end(&pass->merge) && item[1].key == (item->key ^ 1);
-        bool is_needed = is_rival || key_set_has(&pass->claimed, item->key);
+        const bool is_copy = conflict_is_name(sys_base_name(item_entry(item)->path));
+        bool is_needed = is_rival || is_copy || key_set_has(&pass->claimed, item->key);
         for (enum side side = SIDE_LOCAL; side < SIDES; side++) {
             is_needed |= item->entry[side] && item->entry[side]->size >= REUSE_SIZE_MIN;
         }
@@ -138,26 +144,16 @@ int pass_run_workers(struct two_way_pass *pass, item_test *takes, item_work *wor
 }
 
 static void allow_other_passes(const struct two_way_pass *pass, bool allows) {
-    if (pass->is_large) {
+    if (pass->is_background) {
         CHECK((allows ? pthread_mutex_unlock(&pass->sync->mutex) : pthread_mutex_lock(&pass->sync->mutex)) == 0);
     }
 }
 
-/* Another pass may have emptied the base meanwhile. The listings are then from before the cause of that. */
-static bool has_own_base(const struct two_way_pass *pass) {
+bool pass_has_own_base(const struct two_way_pass *pass) {
     return pass->generation == pass->sync->generation;
 }
 
 /* ---- the beginning ----------------------------------------------------------------------------------------------- */
-
-bool pass_is_claimed(const struct two_way *sync, uint64_t key) {
-    for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
-        if (sync->large[i] && key_set_has(&sync->large[i]->claimed, key)) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static void prepare_items(struct two_way_pass *pass) {
     EACH_ITEM(item, pass) {
@@ -172,7 +168,7 @@ static void prepare_items(struct two_way_pass *pass) {
             }
         }
         const bool is_deferred = item->entry[SIDE_LOCAL] && item->entry[SIDE_LOCAL]->hints.is_deferred;
-        if (item->state == ITEM_NEW && (is_deferred || pass_is_claimed(pass->sync, item->key))) {
+        if (item->state == ITEM_NEW && (is_deferred || background_has_claimed(pass->sync, item->key))) {
             item->state = ITEM_DEFERRED;
         }
     }
@@ -284,6 +280,10 @@ int pass_begin(struct two_way_pass *pass) {
         TRY(evidence_check(pass, connections));
     }
     TRY(confirm_end_holds(pass));
+    moves_pair(&pass->merge);
+    if (pass->hooks.postponed) {
+        moves_defer_halves(&pass->merge);
+    }
     if (is_first) {
         report_short_retention(pass);
     }
@@ -315,8 +315,23 @@ static void apply_small_steps(struct two_way_pass *pass) {
     }
 }
 
+/* A file that cannot be renamed is downloaded. */
+static void apply_renames(struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        if (!merge_is_due_rename(item) || interrupt_came(pass->up.interrupt_fd)) {
+            continue;
+        }
+        if (local_rename(pass, item)) {
+            pass->down.already_stored += item->entry[SIDE_STORED]->size;
+        } else {
+            item->source = NULL;
+        }
+    }
+}
+
 static int apply_copies(struct two_way_pass *pass) {
     apply_small_steps(pass);
+    apply_renames(pass);
     TRY(store_put(pass, true));
     TRY(store_put(pass, false));
     return fetch_files(pass);
@@ -365,6 +380,7 @@ static void record(struct two_way_pass *pass, bool has_bookmark) {
             pass->sync->unthinned_bytes += item->entry[SIDE_LOCAL]->size + TRASH_ENTRY_BYTES;
         }
     }
+    moves_find_missed_edits(&pass->merge, notice_rename, pass->sync);
     pass->must_repeat |= merge_record(&pass->merge, has_bookmark);
 }
 
@@ -386,7 +402,7 @@ static int run_steps(struct two_way_pass *pass, bool deletes) {
     TRY(flushed);
 
     const bool has_bookmark = has_puts && exit_code == CLI_DONE && evidence_covers_puts(pass, connections);
-    if (!has_own_base(pass)) {
+    if (!pass_has_own_base(pass)) {
         pass->must_repeat = true;
         return CLI_FAILED;
     }
@@ -395,24 +411,43 @@ static int run_steps(struct two_way_pass *pass, bool deletes) {
     return exit_code;
 }
 
+static int run_batch(struct two_way_pass *pass) {
+    allow_other_passes(pass, true);
+    const int exit_code = read_contents(pass);
+    allow_other_passes(pass, false);
+    TRY(exit_code);
+    if (!pass_has_own_base(pass)) {
+        return CLI_FAILED;
+    }
+    merge_plan_files(&pass->merge);
+    merge_plan_directories(&pass->merge);
+    return pass->sync->params.options->dry_run ? CLI_DONE : run_steps(pass, false);
+}
+
 int pass_run_batches(struct two_way_pass *pass) {
-    const bool takes_large = pass->is_large || !pass->sync->params.watches;
-    const struct batch_limits limits = {BATCH_FILES, BATCH_BYTES, takes_large ? UINT64_MAX : LARGE_SIZE};
     for (bool has_more = true; has_more;) {
         status_note_progress(pass);
-        has_more = merge_admit(&pass->merge, limits);
-        allow_other_passes(pass, true);
-        const int exit_code = read_contents(pass);
-        allow_other_passes(pass, false);
-        TRY(exit_code);
-        if (!has_own_base(pass)) {
-            return CLI_FAILED;
+        has_more = merge_admit(&pass->merge, (struct batch_limits){BATCH_FILES, BATCH_BYTES});
+        TRY(run_batch(pass));
+        if (pass->is_background) {
+            background_release_queue(pass);
         }
-        merge_plan_files(&pass->merge);
-        merge_plan_directories(&pass->merge);
-        if (!pass->sync->params.options->dry_run) {
-            TRY(run_steps(pass, false));
-        }
+    }
+    return CLI_DONE;
+}
+
+int pass_run_foreground(struct two_way_pass *pass) {
+    status_note_progress(pass);
+    merge_admit_small(&pass->merge, (struct batch_limits){FOREGROUND_FILES, FOREGROUND_BYTES});
+    return run_batch(pass);
+}
+
+int pass_run_saves(struct two_way_pass *pass) {
+    merge_keep_saves(&pass->merge);
+    for (struct batch_limits limits = {FOREGROUND_FILES, FOREGROUND_BYTES}; limits.bytes <= SAVES_BYTES_MAX;) {
+        merge_admit_small(&pass->merge, limits);
+        TRY(run_batch(pass));
+        limits = (struct batch_limits){SAVES_GROWTH * limits.files, SAVES_GROWTH * limits.bytes};
     }
     return CLI_DONE;
 }
@@ -429,11 +464,7 @@ static bool has_step(const struct two_way_pass *pass, enum merge_step step) {
 static void judge_deletions(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct key_set busy_sizes = {0};
-    for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
-        for (size_t k = 0; sync->large[i] && k < sync->large[i]->claimed_sizes.count; k++) {
-            key_set_add(&busy_sizes, sync->large[i]->claimed_sizes.keys[k]);
-        }
-    }
+    background_list_sizes(sync, &busy_sizes);
     merge_plan_directories(&pass->merge); /* The steps may have found further obstacles. */
     merge_judge(&pass->merge, sync->memory, &busy_sizes, sys_boot_ms());
     key_set_clear(&busy_sizes);
@@ -493,7 +524,7 @@ static int review_rules(struct two_way_pass *pass) {
 /* A user may have ignored a directory during the listing, and then deleted it. */
 int pass_run_deletions(struct two_way_pass *pass) {
     TRY(review_rules(pass));
-    if (pass->hooks.postponed || !has_own_base(pass)) {
+    if (pass->hooks.postponed || !pass_has_own_base(pass)) {
         return CLI_DONE;
     }
     TRY(run_deletions(pass));
@@ -510,6 +541,16 @@ static bool has_fitted_all(const struct two_way_pass *pass) {
         }
     }
     return !pass->up.is_partial;
+}
+
+void pass_note_copies(const struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        struct tree_entry *local = item->entry[SIDE_LOCAL];
+        if (local && local->run.is_transferred && pass->hooks.copied) {
+            pass->hooks.copied(pass->hooks.ctx, local);
+            local->run.is_transferred = false;
+        }
+    }
 }
 
 void pass_tidy(struct two_way_pass *pass) {

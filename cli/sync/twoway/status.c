@@ -258,10 +258,10 @@ void status_note_problems(struct two_way_pass *pass) {
     }
     struct sync_status *status = lock(pass->sync);
     HASH_ITER(hh, status->troubles, trouble, next) {
-        trouble->is_over = !pass->is_large && is_in_scope(&pass->scope, trouble->path);
+        trouble->is_over = !pass->is_background && is_in_scope(&pass->scope, trouble->path);
     }
     EACH_ITEM(item, pass) {
-        if (!pass->is_large || key_set_has(&pass->claimed, item->key)) {
+        if (!pass->is_background || key_set_has(&pass->claimed, item->key)) {
             note_item(status, pass, item);
         }
     }

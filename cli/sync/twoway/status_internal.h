@@ -25,9 +25,9 @@ bool status_get(struct two_way *sync, struct status_news *out);
 void status_set_waker(struct two_way *sync, const struct sys_waker *waker);
 bool status_read(const char *directory, struct sync_summary *out); /* from its file */
 
-/* notices.c. The first records that `path` was edited here while another machine renamed it to `new_path`, and prints a
- * warning. The next home_save stores the notice. It needs attention while the directory has both files. */
-void notice_rename(struct two_way *sync, const char *path, const char *new_path);
+/* notices.c. The first records that one machine has edited `path` and another has renamed it to `new_path`, and prints
+ * a warning. The next home_save stores the notice. It needs attention while the directory has both files. */
+missed_edit_visitor notice_rename; /* takes the sync */
 typedef void notice_visitor(void *ctx, const char *path, const char *new_path);
 void notice_each(struct two_way *sync, notice_visitor *visit, void *ctx); /* between home_enter and home_leave */
 

@@ -8,7 +8,6 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
-#include "node/base/backoff.h"
 #include "node/system/file_tree.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
@@ -16,8 +15,9 @@
 #define PASSES_MAX 8   /* A directory that replaces a conflicting file needs four. */
 #define HEAVY_ITEMS 64 /* After a pass with this many items or bytes, free memory goes back to the system. */
 #define HEAVY_BYTES (1 << 20)
-#define LARGE_RETRY_MIN_MS 2000
-#define LARGE_RETRY_MAX_MS 600000
+/* The sender of a rename reads the file before it removes the old path. A copy with the same time waits as long. */
+#define RENAME_WAIT_MS 3000
+#define RENAME_BYTES_PER_MS 50000
 
 /* These rules come first, so that no --include takes the names back. */
 static int exclude_own_names(struct filter *filter) {
@@ -65,12 +65,10 @@ int two_way_open(const struct two_way_params *params, struct two_way **ret_sync)
 }
 
 void two_way_close(struct two_way *sync) {
-    two_way_wait(sync);
+    two_way_stop(sync);
     status_close(sync);
-    shoal_close(sync->spare);
     base_release(&sync->base);
-    key_set_clear(&sync->failed_large);
-    key_set_clear(&sync->unfitting_large);
+    background_release(&sync->background);
     key_set_clear(&sync->heirs);
     key_set_clear(&sync->confirmed);
     ignore_release(&sync->ignore);
@@ -80,11 +78,6 @@ void two_way_close(struct two_way *sync) {
 }
 
 /* ---- the paths that a pass leaves -------------------------------------------------------------------------------- */
-
-static bool is_waiting(const struct merge_item *item) {
-    const bool is_settled = item->step == STEP_NONE || item->step == STEP_HOLD;
-    return item->state == ITEM_OPEN && !is_settled;
-}
 
 /* It has freed a name, or the trash has more space to give. */
 static bool has_made_way(const struct two_way_pass *pass) {
@@ -107,30 +100,18 @@ static bool may_succeed_next_time(const struct two_way_pass *pass) {
     return pass->must_repeat;
 }
 
-static bool needs_large_pass(const struct merge_item *item) {
-    return item->state == ITEM_NEW;
-}
-
-/* This precedes the deletions, because a large file that is still to be tried delays all of its size. */
-static void delay_failed_large_files(const struct two_way_pass *pass) {
-    struct two_way *sync = pass->sync;
-    if (sys_boot_ms() >= sync->retry_ms) {
-        key_set_clear(&sync->failed_large);
-        key_set_clear(&sync->unfitting_large);
-    }
-    EACH_ITEM(item, pass) {
-        if (needs_large_pass(item) && key_set_has(&sync->unfitting_large, item_fingerprint(item))) {
-            item_lacks_space(item, 0); /* Its own pass has reported it. */
-        } else if (needs_large_pass(item) && key_set_has(&sync->failed_large, item_fingerprint(item))) {
-            item->state = ITEM_FAILED;
-        }
-    }
-}
-
 static int run_phases(struct two_way_pass *pass) {
+    const struct two_way *sync = pass->sync;
     TRY(pass_begin(pass));
-    TRY(pass_run_batches(pass));
-    delay_failed_large_files(pass);
+    if (sync->is_stopping) {
+        return pass_run_saves(pass);
+    }
+    if (sync->params.watches) {
+        TRY(pass_run_foreground(pass));
+        background_delay_failed(pass);
+    } else {
+        TRY(pass_run_batches(pass));
+    }
     return pass_run_deletions(pass);
 }
 
@@ -184,139 +165,46 @@ int two_way_run_once(struct two_way *sync) {
     }
 }
 
-/* ---- passes of large files --------------------------------------------------------------------------------------- */
-
-static void note_copies(const struct two_way_pass *pass) {
-    EACH_ITEM(item, pass) {
-        struct tree_entry *local = item->entry[SIDE_LOCAL];
-        if (local && local->run.is_transferred && pass->hooks.copied) {
-            pass->hooks.copied(pass->hooks.ctx, local);
-            local->run.is_transferred = false;
-        }
-    }
-}
-
-/* A large file that has failed is not read again until it changes, or the backoff has passed. */
-static void note_failure(struct two_way *sync, const struct merge_item *item) {
-    if (sync->failed_large.count == 0) {
-        sync->backoff_ms = backoff_next_ms(sync->backoff_ms, LARGE_RETRY_MIN_MS, LARGE_RETRY_MAX_MS);
-        sync->retry_ms = sys_boot_ms() + sync->backoff_ms;
-    }
-    key_set_add(&sync->failed_large, item_fingerprint(item));
-    if (item->lacks_space) {
-        key_set_add(&sync->unfitting_large, item_fingerprint(item));
-    }
-}
-
-static void *large_pass_main(void *ctx) {
-    struct two_way_pass *pass = ctx;
-    struct two_way *sync = pass->sync;
-    CHECK(pthread_mutex_lock(&sync->mutex) == 0);
-    const int exit_code = pass_run_batches(pass); /* The next pass finds what is left. */
-    pass_tidy(pass);
-    report_problems(pass);
-    status_end_pass(pass, exit_code);
-    note_copies(pass);
-    EACH_ITEM(item, pass) {
-        if (!key_set_has(&pass->claimed, item->key)) {
-            continue;
-        }
-        if (item->state != ITEM_DONE && !step_deletes(item->step)) {
-            note_failure(sync, item);
-        }
-        pass->hooks.again(pass->hooks.ctx, item_entry(item)->path);
-    }
-    sync->backoff_ms = sync->failed_large.count > 0 ? sync->backoff_ms : 0;
-    home_leave(sync);
-    pass->is_entered = false;
-    pass->has_ended = true;
-    CHECK(pthread_mutex_unlock(&sync->mutex) == 0);
-    return NULL;
-}
-
-static void end_large_pass(struct two_way *sync, size_t index) {
-    pass_free(sync->large[index]);
-    sync->large[index] = NULL;
-}
-
-static void collect_large_passes(struct two_way *sync, struct tree_counts *counts) {
-    for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
-        const struct two_way_pass *pass = sync->large[i];
-        if (pass && pass->has_ended) {
-            CHECK(pthread_join(pass->thread, NULL) == 0);
-            counts->copied += pass->counts.stored + pass->counts.fetched;
-            counts->bytes += pass->counts.size;
-            end_large_pass(sync, i);
-        }
-    }
-}
-
-void two_way_wait(struct two_way *sync) {
-    for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
-        if (sync->large[i]) {
-            CHECK(pthread_join(sync->large[i]->thread, NULL) == 0);
-            CHECK(pthread_mutex_lock(&sync->mutex) == 0);
-            end_large_pass(sync, i);
-            CHECK(pthread_mutex_unlock(&sync->mutex) == 0);
-        }
-    }
-}
-
-/* The new pass takes the large files, and the files that wait for them. Its listing will be old, so it deletes
- * nothing. */
-static void claim_paths(struct two_way_pass *pass) {
-    EACH_ITEM(item, pass) {
-        const bool is_directory = item_entry(item)->is_directory;
-        const bool continues = needs_large_pass(item) || (is_waiting(item) && !step_deletes(item->step));
-        if (continues && !is_directory) {
-            key_set_add(&pass->claimed, item->key);
-        }
-        for (enum side side = SIDE_LOCAL; side < SIDES && needs_large_pass(item); side++) {
-            if (item->entry[side]) {
-                key_set_add(&pass->claimed_sizes, item->entry[side]->size);
-            }
-        }
-        const bool has_failed_directory = is_directory && (item->state == ITEM_FAILED || item->state == ITEM_STALE);
-        if (!continues && item->state != ITEM_DONE && !has_failed_directory) {
-            item->state = ITEM_DEFERRED;
-        }
-    }
-}
-
-static bool start_large_pass(struct two_way *sync, struct two_way_pass *pass) {
-    for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
-        if (!sync->large[i] && pthread_create(&pass->thread, NULL, large_pass_main, pass) == 0) {
-            claim_paths(pass);
-            pass_shrink(pass);
-            pass->is_large = true;
-            pass->counts = (struct two_way_counts){0};
-            sync->large[i] = pass;
-            return true;
-        }
-    }
-    return false;
-}
-
 /* ---- a watcher's pass -------------------------------------------------------------------------------------------- */
 
+/* A deletion waits for the files to which it may have moved, and a directory for its content. */
+static bool waits_for_bulk(const struct two_way_pass *pass, const struct merge_item *item) {
+    if (item->state != ITEM_OPEN || item->step != STEP_WAIT || pass->merge.refused_losses > 0) {
+        return false;
+    }
+    const bool is_on_one_side = !item->entry[SIDE_LOCAL] || !item->entry[SIDE_STORED];
+    return item_entry(item)->is_directory || (is_on_one_side && base_has(pass->merge.base, BASE_AGREED, item->key));
+}
+
 /* A held or forbidden path needs a user, so it waits for its next change or the rescan. */
-static bool schedule_rest(const struct two_way_pass *pass) {
+static bool schedule_rest(const struct two_way_pass *pass, bool is_busy) {
     const struct tree_pass *hooks = &pass->hooks;
     const bool has_freed = has_made_way(pass);
     bool has_failed = false;
     EACH_ITEM(item, pass) {
         const char *path = item_entry(item)->path;
         const bool has_ended = item->state == ITEM_STALE || item->state == ITEM_BUSY || item->state == ITEM_FAILED;
+        const bool awaits_deletion = item_is_waiting(item) && (step_deletes(item->step) || item->is_obstructed);
         if (item->must_repeat || (has_freed && item->is_obstructed)) {
             hooks->again(hooks->ctx, path);
-        } else if (is_waiting(item) && hooks->postponed && (step_deletes(item->step) || item->is_obstructed)) {
+        } else if (hooks->postponed && (awaits_deletion || item->awaits_source)) {
             hooks->postponed(hooks->ctx, path);
-        } else if (is_waiting(item) || has_ended) {
+        } else if (is_busy && waits_for_bulk(pass, item)) {
+            background_queue(pass->sync, item);
+        } else if (item_is_waiting(item) || has_ended) {
             hooks->failed(hooks->ctx, path);
             has_failed = true;
         }
     }
     return has_failed;
+}
+
+static uint64_t rename_wait_ms(const struct two_way_pass *pass) {
+    uint64_t bytes = 0;
+    EACH_ITEM(item, pass) {
+        bytes += item->awaits_source ? item->entry[SIDE_STORED]->size : 0;
+    }
+    return bytes > 0 ? RENAME_WAIT_MS + bytes / RENAME_BYTES_PER_MS : 0;
 }
 
 static void fail_paths(const struct tree_pass *hooks) {
@@ -325,27 +213,13 @@ static void fail_paths(const struct tree_pass *hooks) {
     }
 }
 
-static bool hand_over(struct two_way_pass *pass, bool *ret_has_failed) {
-    bool has_large = false;
-    EACH_ITEM(item, pass) {
-        has_large |= needs_large_pass(item);
-    }
-    if (!has_large || start_large_pass(pass->sync, pass)) {
-        return has_large;
-    }
-    EACH_ITEM(item, pass) {
-        if (needs_large_pass(item)) {
-            pass->hooks.failed(pass->hooks.ctx, item_entry(item)->path);
-        }
-    }
-    *ret_has_failed = true;
-    return false;
-}
-
 static bool concerns_users(struct filter *filter, const struct tree_pass *hooks) {
     for (size_t i = 0; i < hooks->path_count; i++) {
         const char *path = hooks->paths[i].path;
         if (filter_judge(filter, path, false) != FILTER_EXCLUDED || filter_descends(filter, path)) {
+            return true;
+        }
+        if (strcmp(path, IGNORE_SHARED_PATH) == 0) {
             return true;
         }
     }
@@ -369,10 +243,23 @@ static bool is_echo(const struct two_way *sync, const struct tree_path *marked) 
     return row.stamp[SIDE_LOCAL] == read_stamp(&sync->volume, &st);
 }
 
+/* Held paths have no marks. */
+static bool may_end_holds(struct two_way *sync, const struct tree_pass *hooks) {
+    for (size_t i = 0; i < hooks->path_count; i++) {
+        if (strcmp(hooks->paths[i].path, CONFIRMED_PATH) == 0) {
+            return confirmed_is_awaited(&sync->base);
+        }
+    }
+    return false;
+}
+
 /* Returns NULL if no path needs a pass. */
 static struct two_way_pass *new_pass_without_echoes(struct two_way *sync, struct tree_pass hooks) {
     if (!hooks.paths) {
         return pass_new(sync, &hooks);
+    }
+    if (may_end_holds(sync, &hooks)) {
+        hooks.again(hooks.ctx, "");
     }
     struct tree_path *paths = calloc(hooks.path_count + 1, sizeof(*paths));
     size_t count = 0;
@@ -384,56 +271,72 @@ static struct two_way_pass *new_pass_without_echoes(struct two_way *sync, struct
     }
     hooks.paths = paths;
     hooks.path_count = count;
-    struct two_way_pass *pass = concerns_users(&sync->params.options->filter, &hooks) ? pass_new(sync, &hooks) : NULL;
+    struct two_way_pass *pass = concerns_users(ignore_filter(sync), &hooks) ? pass_new(sync, &hooks) : NULL;
     free(paths);
     return pass;
 }
 
 /* The pass is freed, or handed over to its thread. */
-static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, bool *ret_is_heavy) {
-    int exit_code = run_pass(pass);
-    bool has_failed = false, continues = false;
+static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, struct two_way_outlook *outlook,
+                            bool *ret_is_heavy) {
+    struct two_way *sync = pass->sync;
+    const int exit_code = run_pass(pass);
+    const bool may_continue = exit_code == CLI_DONE && pass_has_own_base(pass) && !sync->is_stopping;
+    const bool has_bulk = may_continue && background_has_bulk(pass);
+    bool has_failed = false;
+    if (!background_is_busy(sync)) {
+        key_set_clear(&sync->background.queued_sizes);
+    }
     if (exit_code == CLI_DONE) {
         report_problems(pass);
-        has_failed = schedule_rest(pass);
+        has_failed = schedule_rest(pass, has_bulk || background_is_busy(sync));
     } else {
         fail_paths(hooks);
     }
     status_end_pass(pass, exit_code);
-    note_copies(pass);
+    pass_note_copies(pass);
     hooks->counts.copied += pass->counts.stored + pass->counts.fetched;
     hooks->counts.bytes += pass->counts.size;
     hooks->counts.removed = pass->counts.removed + pass->counts.trashed;
     hooks->counts.failed = pass->counts.failed;
+    outlook->rename_wait_ms = rename_wait_ms(pass);
     *ret_is_heavy = pass->merge.count >= HEAVY_ITEMS;
-    if (exit_code == CLI_DONE) {
-        continues = hand_over(pass, &has_failed);
-    }
-    if (exit_code == CLI_DONE && !continues) {
-        pass_keep_handle(pass);
-    }
-    if (!continues) {
+    if (!has_bulk || !background_start(pass)) {
+        if (exit_code == CLI_DONE) {
+            pass_keep_handle(pass);
+        }
         pass_free(pass);
     }
     return has_failed ? CLI_FAILED : exit_code;
 }
 
-void two_way_rest(struct two_way *sync) {
-    if (sys_boot_ms() >= sync->spare_until_ms) {
-        shoal_close(sync->spare);
-        sync->spare = NULL;
-    }
-}
-
-int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks) {
+int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks, struct two_way_outlook *out) {
     bool is_heavy = false;
+    *out = (struct two_way_outlook){0};
     CHECK(pthread_mutex_lock(&sync->mutex) == 0);
-    collect_large_passes(sync, &hooks->counts);
+    background_collect(sync, &hooks->counts);
     struct two_way_pass *pass = new_pass_without_echoes(sync, *hooks);
-    const int exit_code = pass ? run_watcher_pass(pass, hooks, &is_heavy) : CLI_DONE;
+    const int exit_code = pass ? run_watcher_pass(pass, hooks, out, &is_heavy) : CLI_DONE;
+    out->is_busy = background_is_busy(sync);
     CHECK(pthread_mutex_unlock(&sync->mutex) == 0);
     if (is_heavy || hooks->counts.bytes >= HEAVY_BYTES) {
         sys_heap_trim();
     }
     return exit_code;
+}
+
+const char *two_way_rest(struct two_way *sync) {
+    if (sys_boot_ms() >= sync->spare_until_ms) {
+        shoal_close(sync->spare);
+        sync->spare = NULL;
+    }
+    return ignore_poll(sync) ? IGNORE_SHARED_PATH : NULL;
+}
+
+/* The last handle has the interrupt that has come. */
+void two_way_stop(struct two_way *sync) {
+    background_wait(sync);
+    shoal_close(sync->spare);
+    sync->spare = NULL;
+    sync->is_stopping = true;
 }

@@ -18,12 +18,19 @@ int two_way_open(const struct two_way_params *params, struct two_way **ret_sync)
 /* Runs passes until the sides agree or nothing more can be done, and prints a summary. */
 int two_way_run_once(struct two_way *sync);
 
-/* Runs one pass of a watcher, like tree_sync. Large files continue in a thread of their own, which calls `again` and
+struct two_way_outlook {
+    bool is_busy;            /* in the background, whose end causes a further pass */
+    uint64_t rename_wait_ms; /* for the old paths of the files that it has postponed */
+};
+
+/* Runs one pass of a watcher, like tree_sync. Its bulk continues in a thread of its own, which calls `again` and
  * `copied` later, and which `interrupt_fd` ends. */
-int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks);
-/* For the thread of the passes: closes a connection that no pass may use any more. */
-void two_way_rest(struct two_way *sync);
-void two_way_wait(struct two_way *sync); /* for those threads */
+int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks, struct two_way_outlook *out);
+/* For the thread of the passes, while none is due. It closes a connection that no pass may use any more. Returns a path
+ * to mark if the ignore rules have changed, or NULL. */
+const char *two_way_rest(struct two_way *sync);
+/* Waits for those threads. A later pass only stores local saves. */
+void two_way_stop(struct two_way *sync);
 void two_way_close(struct two_way *sync);
 
 #endif

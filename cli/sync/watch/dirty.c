@@ -166,6 +166,7 @@ static void resolve_versions(struct dirty_paths *d) {
 
 void dirty_init(struct dirty_paths *d, uint64_t rescan_every_ms, uint64_t now_ms) {
     *d = (struct dirty_paths){.rescan_every_ms = rescan_every_ms, .current_ms = now_ms, .rescan_ms = NEVER};
+    d->background_ms = NEVER;
     d->writing = d->versions = d->fresh = d->running = d->held = d->missing = EMPTY_SET;
 }
 
@@ -203,7 +204,7 @@ void dirty_confirm(struct dirty_paths *d, uint64_t time_ms) {
 
 uint64_t dirty_lag_ms(const struct dirty_paths *d, uint64_t now_ms) {
     const uint64_t times_ms[] = {d->current_ms,       d->writing.since_ms, d->versions.since_ms, d->fresh.since_ms,
-                                 d->running.since_ms, d->held.since_ms,    d->missing.since_ms};
+                                 d->running.since_ms, d->held.since_ms,    d->missing.since_ms,  d->background_ms};
     uint64_t oldest_ms = now_ms;
     for (size_t i = 0; i < COUNT_OF(times_ms); i++) {
         oldest_ms = MIN(oldest_ms, times_ms[i]);
@@ -292,6 +293,10 @@ void dirty_postponed(struct dirty_paths *d, const char *path) {
     set_add(&d->missing, path, MARK_TREE, MIN(d->running.since_ms, d->began_ms));
 }
 
+void dirty_note_background(struct dirty_paths *d, bool is_busy) {
+    d->background_ms = is_busy ? MIN(d->background_ms, MIN(d->running.since_ms, d->began_ms)) : NEVER;
+}
+
 void dirty_end(struct dirty_paths *d, bool has_succeeded, uint64_t now_ms) {
     if (!has_succeeded && !d->has_failed) {
         dirty_failed(d, "");
@@ -316,6 +321,16 @@ void dirty_end(struct dirty_paths *d, bool has_succeeded, uint64_t now_ms) {
     set_clear(&d->running);
     free(d->paths);
     d->paths = NULL;
+}
+
+void dirty_extend_quiet(struct dirty_paths *d, uint64_t extra_ms) {
+    d->last_missing_ms += extra_ms;
+}
+
+void dirty_hurry(struct dirty_paths *d) {
+    set_clear(&d->missing);
+    d->resume_ms = d->retry_ms = 0;
+    d->rescan_ms = NEVER;
 }
 
 bool dirty_has_leftovers(const struct dirty_paths *d) {

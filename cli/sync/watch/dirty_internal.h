@@ -45,6 +45,7 @@ struct dirty_paths {
     uint64_t current_ms; /* see dirty_confirm */
     uint64_t local_ms;   /* set by the caller: the same for the directory alone, if a folder is followed too */
     uint64_t began_ms;
+    uint64_t background_ms; /* no change is older that passes have left to the background; UINT64_MAX if none */
     uint64_t first_missing_ms, last_missing_ms; /* when passes have added to `missing` */
     uint64_t rescan_ms, retry_ms, resume_ms;    /* when a whole pass, `held` and any pass are due */
 };
@@ -70,8 +71,13 @@ void dirty_listed(struct dirty_paths *d, const char *path, const struct shoal_ve
 /* Whether a program is writing the file, and the running pass has it only as a part of a tree. */
 bool dirty_is_being_written(const struct dirty_paths *d, const char *path);
 void dirty_failed(struct dirty_paths *d, const char *path);
-void dirty_postponed(struct dirty_paths *d, const char *path); /* a deletion, without `may_delete` */
+void dirty_postponed(struct dirty_paths *d, const char *path);   /* a deletion, without `may_delete` */
+void dirty_note_background(struct dirty_paths *d, bool is_busy); /* at the end of each pass of a two-way sync */
 void dirty_end(struct dirty_paths *d, bool has_succeeded, uint64_t now_ms);
+/* After dirty_end: lets the postponed paths wait this much longer, unless further ones follow. */
+void dirty_extend_quiet(struct dirty_paths *d, uint64_t extra_ms);
+/* Makes all marks due, apart from postponed deletions and files that are being written. */
+void dirty_hurry(struct dirty_paths *d);
 /* Whether a deletion or a retry is waiting. */
 bool dirty_has_leftovers(const struct dirty_paths *d);
 /* Between passes: without a further mark, no path is due before this time. */

@@ -341,6 +341,7 @@ int follow_directory(struct mirror *mirror, const struct tree *directory) {
         fds[EVENTS] = (struct pollfd){.fd = f.fd, .events = POLLIN};
         (void)poll(fds, DESCRIPTORS, mirror_may_rest(mirror) ? RESTING_TICK_MS : TICK_MS);
     }
+    (void)read_events(&f); /* for the last pass of a two-way sync */
     close_watches(&f);
     sys_close(fds[MOUNTS].fd);
     return CLI_DONE;

@@ -39,7 +39,10 @@ struct mirror {
     struct mirror_source_id source_id;
     struct mirror_disk *disks;
     struct tree_pair pair;
-    struct two_way *two_way; /* or NULL; it takes the place of the pair */
+    struct two_way *two_way;        /* or NULL; it takes the place of the pair */
+    struct two_way_outlook outlook; /* of its last pass */
+    struct tree_counts unprinted;   /* of a whole pass whose bulk is in the background, and of the passes since */
+    bool owes_whole;                /* the line of that pass */
     uint64_t saved_ms;
     bool has_succeeded;                  /* some pass has */
     bool had_source_key, had_target_key; /* at the start */
@@ -68,6 +71,9 @@ void mirror_confirm(struct mirror *mirror, uint64_t time_ms);
 void mirror_confirm_folder(struct mirror *mirror, uint64_t time_ms);
 /* Whether rare confirmations suffice, because nothing waits for one. */
 bool mirror_may_rest(struct mirror *mirror);
+
+/* last_pass.c. After an interrupt, a two-way sync stores the marked saves, until a second one or a deadline. */
+void mirror_store_saves(struct mirror *mirror, int interrupt_fd);
 
 /* These mark the changes of a tree until the mirror stops. They return an exit code, which is an error only if
  * they could not begin. */

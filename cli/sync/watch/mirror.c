@@ -112,16 +112,30 @@ static void path_postponed(void *mirror, const char *path) {
     mirror_unlock(mirror);
 }
 
-static void print_pass(const struct tree_pass *pass, bool has_succeeded) {
-    const struct tree_counts *counts = &pass->counts;
+static void print_counts(const struct tree_counts *counts, bool is_whole, bool has_succeeded) {
     char time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
-    if (pass->paths && has_succeeded && counts->copied == 0 && counts->removed == 0) {
+    if (!is_whole && has_succeeded && counts->copied == 0 && counts->removed == 0) {
         return;
     }
     format_time(sys_wall_ms(), time);
     format_size(counts->bytes, size);
-    printf("%s %s: %" PRIu64 " copied (%s), %" PRIu64 " removed%s\n", time, pass->paths ? "changes" : "whole tree",
+    printf("%s %s: %" PRIu64 " copied (%s), %" PRIu64 " removed%s\n", time, is_whole ? "whole tree" : "changes",
            counts->copied, size, counts->removed, has_succeeded ? "" : "; incomplete, will retry");
+}
+
+/* Scripts wait for the line of a whole pass, so it follows the bulk of that pass. */
+static void print_pass(struct mirror *mirror, const struct tree_pass *pass, bool has_succeeded) {
+    struct tree_counts *sum = &mirror->unprinted;
+    sum->copied += pass->counts.copied;
+    sum->bytes += pass->counts.bytes;
+    sum->removed += pass->counts.removed;
+    mirror->owes_whole |= !pass->paths;
+    if (mirror->owes_whole && mirror->outlook.is_busy && has_succeeded) {
+        return;
+    }
+    print_counts(sum, mirror->owes_whole, has_succeeded);
+    *sum = (struct tree_counts){0};
+    mirror->owes_whole = false;
 }
 
 static bool may_decrypt(const struct mirror *mirror) {
@@ -154,7 +168,7 @@ static int sync_pass(struct mirror *mirror, struct tree_pass *pass) {
         return CLI_FAILED;
     }
     if (mirror->two_way) {
-        const int exit_code = two_way_run_pass(mirror->two_way, pass);
+        const int exit_code = two_way_run_pass(mirror->two_way, pass, &mirror->outlook);
         mirror->has_succeeded |= exit_code == CLI_DONE;
         return exit_code;
     }
@@ -196,11 +210,13 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     if (exit_code == CLI_USAGE && !mirror->has_succeeded) {
         mirror->exit_code = exit_code;
     } else if (mirror->exit_code == CLI_DONE && !mirror->is_halted && !interrupt_came(interrupt_fd)) {
-        print_pass(&pass, exit_code == CLI_DONE);
+        print_pass(mirror, &pass, exit_code == CLI_DONE);
     }
     (void)fflush(stdout);
 
-    dirty_end(mirror_lock(mirror), exit_code == CLI_DONE, sys_boot_ms());
+    dirty_note_background(mirror_lock(mirror), mirror->outlook.is_busy);
+    dirty_end(&mirror->dirty, exit_code == CLI_DONE, sys_boot_ms());
+    dirty_extend_quiet(&mirror->dirty, mirror->outlook.rename_wait_ms);
     const bool holds = hold_is_active(&mirror->pair.past) || mirror->pair.held > 0;
     mirror->dirty.retries_for_deletions = mirror->two_way || (holds && pass.counts.failed == 0);
     if (exit_code == CLI_DONE) {
@@ -214,6 +230,13 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     mirror_unlock(mirror);
     if (is_whole) {
         sys_heap_trim();
+    }
+}
+
+static void rest(struct mirror *mirror) {
+    const char *changed = two_way_rest(mirror->two_way);
+    if (changed) {
+        mirror_mark(mirror, MARK_ENTRY, changed);
     }
 }
 
@@ -232,7 +255,7 @@ void mirror_step(struct mirror *mirror, int interrupt_fd) {
     if (is_due) {
         run_pass(mirror, &batch, interrupt_fd);
     } else if (mirror->two_way) {
-        two_way_rest(mirror->two_way);
+        rest(mirror);
     }
     /* A bookmark that has revealed a rollback is stored only with its halt. */
     if (!mirror->two_way && sys_boot_ms() >= mirror->saved_ms + SAVE_MS && !mirror->pair.evidence.is_rolled_back) {
@@ -333,7 +356,7 @@ static void run_threads(struct mirror *mirror, int interrupt_fd, const struct sy
     }
     sys_waker_wake(stop);
     if (mirror->two_way) {
-        two_way_wait(mirror->two_way);
+        two_way_stop(mirror->two_way);
     }
     while (count > 0) {
         CHECK(pthread_join(threads[--count], NULL) == 0);
@@ -354,6 +377,10 @@ static int run_until_stopped(struct mirror *mirror, const struct mirror_options 
         struct attention *attention = attention_start(mirror->two_way, options->notify, interrupt.fd);
         run_threads(mirror, interrupt.fd, &stop, &work);
         attention_stop(attention, mirror->exit_code);
+        if (mirror->two_way && mirror->exit_code == CLI_DONE) {
+            interrupt_take(&interrupt);
+            mirror_store_saves(mirror, interrupt.fd);
+        }
     } else {
         mirror->exit_code = CLI_FAILED;
     }

@@ -243,6 +243,14 @@ void pacing_mark_due(struct pacing *p, struct dirty_paths *dirty, uint64_t now_m
     }
 }
 
+void pacing_hurry(struct pacing *p) {
+    for (struct paced_file *file = p->files; file; file = file->hh.next) {
+        if (!file->is_open && file->close_by_ms == NEVER) {
+            pacing_replaced(p, file->path);
+        }
+    }
+}
+
 void pacing_settle(struct pacing *p) {
     for (struct paced_file *file = p->files; file; file = file->hh.next) {
         if (file->due_ms == NEVER) {

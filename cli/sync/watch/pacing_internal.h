@@ -51,6 +51,7 @@ void pacing_copied(struct pacing *p, const char *path, uint64_t size, uint64_t n
 
 /* Between passes: marks the files whose wait is over. */
 void pacing_mark_due(struct pacing *p, struct dirty_paths *dirty, uint64_t now_ms);
+void pacing_hurry(struct pacing *p); /* ends the waits of the files that are closed */
 /* After a successful pass: those files no longer count towards the lag, unless they wait again. */
 void pacing_settle(struct pacing *p);
 uint64_t pacing_lag_ms(const struct pacing *p, uint64_t now_ms);

@@ -381,7 +381,7 @@ static void harm_machine(void) {
 
 static void run_pass(struct machine *m);
 
-/* A pass of large files lets the watcher's other passes run. */
+/* A pass in the background lets the watcher's other passes run. */
 static void interleave(struct machine *m) {
     const size_t other = model_draw(MODEL_DISKS);
     if (m->watcher && !m->is_in_pass && pthread_mutex_trylock(&m->watcher->two_way->mutex) == 0) {
@@ -459,12 +459,17 @@ bool model_loses_reply(void) {
 
 /* ---- the engine's surroundings ----------------------------------------------------------------------------------- */
 
-/* The models have small files, so batches and large files must be small too. */
+/* The models have small files, so batches and the limits of the foreground must be small too. */
 extern __typeof__(merge_admit) real_merge_admit __asm__("__real_merge_admit");
 REPLACE(bool, merge_admit, struct merge *m, struct batch_limits limits) {
     limits.files = w.batch_files;
-    limits.large_size = limits.large_size == UINT64_MAX ? UINT64_MAX : SMALL_SIZE + 1;
     return real_merge_admit(m, limits);
+}
+
+extern __typeof__(merge_admit_small) real_merge_admit_small __asm__("__real_merge_admit_small");
+REPLACE(void, merge_admit_small, struct merge *m, struct batch_limits limits) {
+    const bool is_stopping = w.machines[w.current].watcher->two_way->is_stopping;
+    real_merge_admit_small(m, is_stopping ? limits : (struct batch_limits){w.batch_files, 3 * SMALL_SIZE});
 }
 
 /* A call on the disk that fails in a scan, or in the reading of a file, hides a path. */
@@ -534,10 +539,10 @@ static void run_pass(struct machine *m) {
     m->is_in_pass = false;
 }
 
-static void run_large_passes(const struct two_way *sync, bool runs_all) {
-    for (size_t i = 0; i < LARGE_PASSES_MAX; i++) {
-        if (sync->large[i] && (runs_all || one_in(2))) {
-            model_run_thread(sync->large[i]->thread);
+static void run_background(const struct two_way *sync, bool runs_all) {
+    for (size_t i = 0; i < BACKGROUND_PASSES_MAX; i++) {
+        if (sync->background.passes[i] && (runs_all || one_in(2))) {
+            model_run_thread(sync->background.passes[i]->thread);
         }
     }
 }
@@ -552,7 +557,7 @@ REPLACE(int, mirror_run, const struct mirror_options *options, struct tree_optio
     mirror_mark(&mirror, MARK_TREE, "");
     for (uint64_t i = 8 + model_draw(24); i > 0 && exit_code == CLI_DONE && !m->is_dead; i--) {
         run_pass(m);
-        run_large_passes(mirror.two_way, w.event_odds == 0);
+        run_background(mirror.two_way, w.event_odds == 0);
         const uint64_t event = model_draw(8);
         if (event <= 1) {
             act(one_in(3) ? FOLDER : w.current);
