@@ -64,8 +64,7 @@ syncs "and stays so" 1 '.held == 9 and (.up_to_date | not)' a --dry-run
 syncs "--restore-held brings the files back" 0 '.fetched == 9' a --restore-held
 rm -r a/book
 syncs "--allow-empty deletes them" 0 '.removed == 9' a --allow-empty
-syncs "another machine holds them too" 1 '.held == 9' b
-syncs "until it is told otherwise" 0 '.trashed == 9' b --allow-empty
+syncs "and another machine follows" 0 '.trashed == 9' b
 
 mkdir b/.shoal-sync/trash/2020-01-01T000000Z
 echo old >b/.shoal-sync/trash/2020-01-01T000000Z/file

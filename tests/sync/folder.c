@@ -190,7 +190,7 @@ REPLACE(int, shoal_read, struct shoal_op *op, const uint8_t **ret_bytes, size_t 
     *ret_bytes = op->objects->bytes + op->taken;
     *ret_size = 1 + model_draw(op->objects->size - op->taken);
     op->taken += *ret_size;
-    folder_bytes_read += *ret_size;
+    folder_bytes_read += strstr(op->objects->name, TWO_WAY_HOME) ? 0 : *ret_size; /* of the files of users */
     return 0;
 }
 

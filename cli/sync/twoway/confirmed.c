@@ -2,8 +2,8 @@
  *
  *   "SHOALCF" | format (1 byte) | keys (8 bytes each), the oldest first
  *
- * A key is a hash of a path, a digest and a stored version. So it covers neither a later edit, nor a later loss of a
- * file that has been restored. */
+ * A key is a hash of a path and a digest, so it covers no later edit. It is dropped when its file returns, so it covers
+ * no later loss. A version would not show that, because a restored file may have its old one. */
 #include <string.h>
 
 #include "cli/sync/twoway/merge_internal.h"
@@ -13,13 +13,7 @@
 static const uint8_t header[CONFIRMED_HEADER_SIZE] = {'S', 'H', 'O', 'A', 'L', 'C', 'F', 1};
 
 uint64_t confirmed_key(uint64_t path_key, const struct agreed_row *row) {
-    uint8_t bytes[2 * sizeof(uint64_t) + DIGEST_SIZE];
-    struct digest digest;
-    put_u64(bytes, path_key);
-    put_u64(bytes + sizeof(uint64_t), row->stamp[SIDE_STORED]);
-    memcpy(bytes + 2 * sizeof(uint64_t), row->digest.bytes, DIGEST_SIZE);
-    digest_of(bytes, sizeof(bytes), &digest);
-    return get_u64(digest.bytes);
+    return path_key ^ census_content_key(&row->digest);
 }
 
 /* ---- the record -------------------------------------------------------------------------------------------------- */
@@ -31,87 +25,81 @@ static size_t count_keys(const struct buf *record) {
     return MIN((record->size - sizeof(header)) / sizeof(uint64_t), CONFIRMED_KEYS_MAX);
 }
 
-static uint64_t key_at(const struct buf *record, size_t index) {
-    return get_u64(record->bytes + sizeof(header) + index * sizeof(uint64_t));
-}
-
 void confirmed_decode(const struct buf *record, struct key_set *out) {
     const size_t count = count_keys(record);
     for (size_t i = 0; i < count; i++) {
-        key_set_add(out, key_at(record, i));
+        key_set_add(out, get_u64(record->bytes + sizeof(header) + i * sizeof(uint64_t)));
     }
 }
 
-static void append_key(struct buf *record, uint64_t key) {
-    uint8_t bytes[sizeof(key)];
-    put_u64(bytes, key);
-    buf_append(record, bytes, sizeof(bytes));
-}
-
-void confirmed_extend(const struct buf *record, const struct key_set *keys, struct buf *out) {
-    const size_t old_count = count_keys(record), new_count = MIN(keys->count, CONFIRMED_KEYS_MAX);
-    buf_append(out, header, sizeof(header));
-    for (size_t i = saturating_sub(old_count + new_count, CONFIRMED_KEYS_MAX); i < old_count; i++) {
-        append_key(out, key_at(record, i));
-    }
-    for (size_t i = 0; i < new_count; i++) {
-        append_key(out, keys->keys[i]);
-    }
-}
-
-/* ---- giving and taking ------------------------------------------------------------------------------------------- */
-
-void confirmed_collect(const struct merge *m, struct key_set *out) {
-    for (const struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
-        struct agreed_row row;
-        if (item->state != ITEM_OPEN || !step_deletes(item->step) || !m->is_confirming[step_target(item->step)]) {
-            continue;
+void confirmed_rewrite(const struct buf *record, struct key_set *keys, bool adds, struct buf *out) {
+    struct key_set old = {0}, kept = {0}; /* Neither is searched, so they keep their order. */
+    confirmed_decode(record, &old);
+    for (size_t i = 0; i < old.count; i++) {
+        if (!key_set_has(keys, old.keys[i])) {
+            key_set_add(&kept, old.keys[i]);
         }
-        if (rows_get(m->base, item->key, item_entry(item)->path, &row)) {
-            key_set_add(out, confirmed_key(item->key, &row));
+    }
+    for (size_t i = 0; adds && i < keys->count; i++) {
+        key_set_add(&kept, keys->keys[i]);
+    }
+    buf_append(out, header, sizeof(header));
+    for (size_t i = saturating_sub(kept.count, CONFIRMED_KEYS_MAX); i < kept.count; i++) {
+        uint8_t bytes[sizeof(uint64_t)];
+        put_u64(bytes, kept.keys[i]);
+        buf_append(out, bytes, sizeof(bytes));
+    }
+    key_set_clear(&old);
+    key_set_clear(&kept);
+}
+
+/* ---- keys -------------------------------------------------------------------------------------------------------- */
+
+static bool find_key(const struct merge *m, const struct merge_item *item, uint64_t *out) {
+    struct agreed_row row;
+    if (!rows_get(m->base, item->key, item_entry(item)->path, &row)) {
+        return false;
+    }
+    *out = confirmed_key(item->key, &row);
+    return true;
+}
+
+void confirmed_find_given(const struct merge *m, struct key_set *out) {
+    for (const struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        const bool deletes = item->state == ITEM_OPEN && step_deletes(item->step);
+        uint64_t key;
+        if (deletes && m->is_confirming[step_target(item->step)] && find_key(m, item, &key)) {
+            key_set_add(out, key);
+        }
+    }
+}
+
+void confirmed_find_returned(const struct merge *m, struct key_set *out) {
+    for (const struct merge_item *item = merge_first(m); m->confirmed->count > 0 && item != merge_end(m); item++) {
+        uint64_t key;
+        if (item->state == ITEM_DONE && find_key(m, item, &key) && key_set_has(m->confirmed, key)) {
+            key_set_add(out, key);
         }
     }
 }
 
 struct hold_release {
-    struct sync_base *base;
-    struct key_set *confirmed;
-    bool takes_directories, keeps_files;
+    const struct merge *merge;
+    bool has_released;
 };
 
 static void release_row(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
     struct hold_release *r = ctx;
-    if (!row->is_held || path.is_directory != r->takes_directories) {
-        return;
-    }
-    if (!key_set_has(r->confirmed, confirmed_key(key, row))) {
-        r->keeps_files = true;
-        return;
-    }
-    struct agreed_row released = *row;
-    released.is_held = false;
-    rows_put(r->base, path, &released);
-}
-
-/* The key of a directory names no version, so it could cover a later loss. It counts only once no file is held. */
-void confirmed_release(struct sync_base *base, struct key_set *confirmed) {
-    struct hold_release r = {.base = base, .confirmed = confirmed};
-    rows_each(base, BASE_AGREED, release_row, &r);
-    if (!r.keeps_files) {
-        r.takes_directories = true;
-        rows_each(base, BASE_AGREED, release_row, &r);
+    if (row->is_held && key_set_has(r->merge->confirmed, confirmed_key(key, row))) {
+        struct agreed_row released = *row;
+        released.is_held = false;
+        rows_put(r->merge->base, path, &released);
+        r->has_released = true;
     }
 }
 
-static void note_hold(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
-    bool *has_holds = ctx;
-    (void)key;
-    (void)path;
-    *has_holds |= row->is_held;
-}
-
-bool confirmed_is_awaited(struct sync_base *base) {
-    bool has_holds = false;
-    rows_each(base, BASE_AGREED, note_hold, &has_holds);
-    return has_holds;
+bool confirmed_release(struct merge *m) {
+    struct hold_release r = {.merge = m};
+    rows_each(m->base, BASE_AGREED, release_row, &r);
+    return r.has_released;
 }

@@ -127,7 +127,8 @@ void ignore_release(struct ignore_state *state);
 /* confirm.c */
 int confirm_load(struct two_way_pass *pass); /* into `confirmed` */
 int confirm_end_holds(struct two_way_pass *pass);
-int confirm_share(struct two_way_pass *pass, const struct key_set *keys); /* returns a status of libshoal */
+int confirm_share(struct two_way_pass *pass, struct key_set *keys); /* returns a status of libshoal */
+void confirm_drop_returned(struct two_way_pass *pass);              /* before the next confirm_load */
 
 /* evidence.c. `connections` is shoal_connections from before the listing or the puts. */
 int evidence_check(struct two_way_pass *pass, uint64_t connections);

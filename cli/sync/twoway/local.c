@@ -462,49 +462,64 @@ struct tree_place {
     const char *name;
 };
 
-/* The slot hides the file until it has the mode of its new path. A chmod without need would change the mask of an ACL.
- * Returns false if it is not the listed file any more. */
-static bool describe_slot(const struct two_way_pass *pass, struct merge_item *item, const char *slot,
-                          struct stat *out) {
+/* The slot hides the file until it has the mode of its new path. No power cut may bring that mode to the old one. A
+ * chmod without need would change the mask of an ACL. */
+static bool describe_slot(const struct two_way_pass *pass, struct merge_item *item, const char *slot, struct stat *st) {
     const struct merge_item *source = item->source;
-    const struct tree_entry *stored = item->entry[SIDE_STORED];
+    const int64_t time_ns = entry_modified_ns(item->entry[SIDE_STORED]);
     const int swap = pass->sync->swap;
-    if (fstatat(swap, slot, out, AT_SYMLINK_NOFOLLOW) != 0 ||
-        !is_slot_as_listed(pass, source->entry[SIDE_LOCAL], out)) {
-        return false;
-    }
     item->mode = item->mode == MODE_UNKNOWN ? source->local_mode : item->mode;
     const bool has_mode = source->local_mode == MODE_UNKNOWN || source->local_mode == item->mode;
-    if (has_mode && volume_same_time(&pass->merge.volume, entry_modified_ns(stored), (int64_t)source->local_time_ns)) {
+    if (has_mode && volume_same_time(&pass->merge.volume, time_ns, (int64_t)source->local_time_ns)) {
         return true;
+    }
+    if (!sys_sync_directory(swap, ".") && errno != EINVAL) {
+        return false;
     }
     struct merge_item described = *item;
     described.local_mode = source->local_mode;
     adjust(pass, &described, swap, slot);
-    return described.state == ITEM_OPEN && fstatat(swap, slot, out, AT_SYMLINK_NOFOLLOW) == 0;
+    return described.state == ITEM_OPEN && fstatat(swap, slot, st, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+/* A file that cannot take its new path ends like a deleted one. Back at its old path, it would look like a new file. */
+static bool place_slot(const struct two_way_pass *pass, struct merge_item *item, const char *slot,
+                       struct tree_place to) {
+    struct merge_item *source = item->source;
+    const struct tree_entry *old = source->entry[SIDE_LOCAL];
+    const int swap = pass->sync->swap;
+    struct stat st;
+    if (fstatat(swap, slot, &st, AT_SYMLINK_NOFOLLOW) != 0 || !is_slot_as_listed(pass, old, &st)) {
+        retire(pass, source, slot);
+        return false;
+    }
+    if (describe_slot(pass, item, slot, &st) && local_rename_new(swap, slot, to.parent, to.name)) {
+        stamp_download(pass, item, &st, to.parent, to.name);
+        item->has_touched = source->is_moved = true;
+        item->state = ITEM_APPLIED;
+        return true;
+    }
+    if (!trash_take(pass->sync, swap, slot, old->path)) {
+        (void)item_fail(source, errno);
+    }
+    return false;
 }
 
 static bool rename_file(const struct two_way_pass *pass, struct merge_item *item, struct tree_place from,
                         struct tree_place to) {
     struct merge_item *source = item->source;
-    const int swap = pass->sync->swap;
     char slot[SLOT_NAME_SIZE];
-    struct stat st;
     if (!local_check(pass, item, to.parent, to.name) || !local_check(pass, source, from.parent, from.name)) {
         return false;
     }
     if (!move_to_slot(pass, source, from.parent, from.name, slot)) {
         return false;
     }
-    if (describe_slot(pass, item, slot, &st) && local_rename_new(swap, slot, to.parent, to.name)) {
-        stamp_download(pass, item, &st, to.parent, to.name);
-        item->has_touched = source->is_moved = true;
-        item->state = source->state = ITEM_APPLIED;
-        return true;
+    const bool is_renamed = place_slot(pass, item, slot, to);
+    if (source->state == ITEM_OPEN) {
+        source->state = ITEM_APPLIED;
     }
-    source->state = ITEM_STALE; /* If the file stays in its slot, the next pass recovers it. */
-    (void)local_rename_new(swap, slot, from.parent, from.name);
-    return false;
+    return is_renamed;
 }
 
 bool local_rename(const struct two_way_pass *pass, struct merge_item *item) {

@@ -232,14 +232,14 @@ void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, 
 #define CONFIRMED_KEYS_MAX ((size_t)1 << 20)
 
 uint64_t confirmed_key(uint64_t path_key, const struct agreed_row *row);
-/* A malformed record has no keys. The second function drops the oldest keys beyond the limit. */
-void confirmed_decode(const struct buf *record, struct key_set *out);
-void confirmed_extend(const struct buf *record, const struct key_set *keys, struct buf *out);
-/* Adds the keys of the deletions that this plan confirms. It follows the last plan of the directories. */
-void confirmed_collect(const struct merge *m, struct key_set *out);
-bool confirmed_is_awaited(struct sync_base *base); /* some row is held */
-/* Ends the holds that another machine has confirmed meanwhile. */
-void confirmed_release(struct sync_base *base, struct key_set *confirmed);
+void confirmed_decode(const struct buf *record, struct key_set *out); /* A malformed record has no keys. */
+/* Writes a record that has these keys as its newest, or lacks them. It drops the oldest keys beyond the limit. */
+void confirmed_rewrite(const struct buf *record, struct key_set *keys, bool adds, struct buf *out);
+/* Add the keys of the deletions that a finished plan confirms; and the confirmed keys whose files both sides have. */
+void confirmed_find_given(const struct merge *m, struct key_set *out);
+void confirmed_find_returned(const struct merge *m, struct key_set *out);
+/* Ends the holds that another machine has confirmed, in the whole base. Returns whether there were any. */
+bool confirmed_release(struct merge *m);
 
 /* ---- fit.c ---- */
 

@@ -471,16 +471,15 @@ static void judge_deletions(struct two_way_pass *pass) {
     merge_plan_directories(&pass->merge);
 }
 
-/* A confirmation precedes its deletions, so that no watcher holds them. A full bucket takes it only afterwards. */
+/* A confirmation precedes its deletions, so that no watcher holds them. It is repeated afterwards, because another
+ * machine may have seen those files meanwhile, or the bucket may have been full. */
 static int delete_and_confirm(struct two_way_pass *pass) {
     struct key_set keys = {0};
-    confirmed_collect(&pass->merge, &keys);
-    int rc = confirm_share(pass, &keys);
+    confirmed_find_given(&pass->merge, &keys);
+    (void)confirm_share(pass, &keys);
     const int exit_code = run_steps(pass, true);
-    if (rc != 0 && exit_code == CLI_DONE) {
-        rc = confirm_share(pass, &keys);
-    }
-    if (rc != 0 && exit_code == CLI_DONE) {
+    const int rc = exit_code == CLI_DONE ? confirm_share(pass, &keys) : 0;
+    if (rc != 0) {
         cli_warning("the confirmation is not stored, so other machines may hold these deletions: %s",
                     shoal_status_text(rc));
     }
@@ -523,6 +522,7 @@ static int review_rules(struct two_way_pass *pass) {
 
 /* A user may have ignored a directory during the listing, and then deleted it. */
 int pass_run_deletions(struct two_way_pass *pass) {
+    confirm_drop_returned(pass);
     TRY(review_rules(pass));
     if (pass->hooks.postponed || !pass_has_own_base(pass)) {
         return CLI_DONE;

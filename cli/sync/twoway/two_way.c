@@ -219,7 +219,7 @@ static bool concerns_users(struct filter *filter, const struct tree_pass *hooks)
         if (filter_judge(filter, path, false) != FILTER_EXCLUDED || filter_descends(filter, path)) {
             return true;
         }
-        if (strcmp(path, IGNORE_SHARED_PATH) == 0) {
+        if (strcmp(path, IGNORE_SHARED_PATH) == 0 || strcmp(path, CONFIRMED_PATH) == 0) {
             return true;
         }
     }
@@ -243,23 +243,10 @@ static bool is_echo(const struct two_way *sync, const struct tree_path *marked) 
     return row.stamp[SIDE_LOCAL] == read_stamp(&sync->volume, &st);
 }
 
-/* Held paths have no marks. */
-static bool may_end_holds(struct two_way *sync, const struct tree_pass *hooks) {
-    for (size_t i = 0; i < hooks->path_count; i++) {
-        if (strcmp(hooks->paths[i].path, CONFIRMED_PATH) == 0) {
-            return confirmed_is_awaited(&sync->base);
-        }
-    }
-    return false;
-}
-
 /* Returns NULL if no path needs a pass. */
 static struct two_way_pass *new_pass_without_echoes(struct two_way *sync, struct tree_pass hooks) {
     if (!hooks.paths) {
         return pass_new(sync, &hooks);
-    }
-    if (may_end_holds(sync, &hooks)) {
-        hooks.again(hooks.ctx, "");
     }
     struct tree_path *paths = calloc(hooks.path_count + 1, sizeof(*paths));
     size_t count = 0;

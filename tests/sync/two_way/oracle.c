@@ -59,6 +59,10 @@ void oracle_user_changed(size_t side, const struct model_listing *before) {
     }
 }
 
+void oracle_need_not_survive(uint64_t content) {
+    must_survive[content] = false;
+}
+
 void oracle_user_moved(uint64_t content) {
     was_moved[content] = true;
 }

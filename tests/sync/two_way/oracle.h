@@ -31,6 +31,7 @@ void oracle_reset(const struct shared_setup *setup);
 uint64_t oracle_new_content(void);
 /* A user has changed this side, so the content that it lacks now need not survive. */
 void oracle_user_changed(size_t side, const struct model_listing *before);
+void oracle_need_not_survive(uint64_t content); /* It is clutter. */
 void oracle_user_moved(uint64_t content);
 /* A fault has hit this side. Only the content that has no other copy need not survive. */
 void oracle_side_harmed(size_t side, const struct model_listing *before);

@@ -12,15 +12,24 @@ struct run_plot {
     bool (*before_call)(void); /* Returns false to kill the process. */
     void (*before_steps)(void);
     bool excludes; /* the directory "d" */
+    bool allows_empty;
+    size_t machine;
 };
+
+/* A file of ignore rules has one line, which its size selects: 8 bytes for each number. */
+enum model_rule { RULE_D = 1, RULE_G, RULE_B, RULE_JUNK, RULE_ALL, RULES };
 
 /* world.c. A story has only machine 0, until it settles. */
 void world_begin_story(uint64_t seed, size_t sole_writer, bool is_exfat);
+void world_begin_episode(size_t sole_writer); /* It continues the seed. */
+void world_select(size_t machine);
+uint64_t world_count_notices(void); /* of edits that a rename has missed */
 int world_run_story(struct run_plot plot);
 void world_cut_power(void);
 void world_settle(void);
 
 void stories_run(void);
+void episodes_run_one(void); /* episodes.c */
 /* Continues any settled history: the folder outgrows the disk of machine 0, after `limit_disk` has been called. */
 void stories_overfill(void (*limit_disk)(void));
 

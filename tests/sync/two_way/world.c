@@ -11,9 +11,10 @@
 #include "cli/sync/watch/internal.h"
 #include "cli/term/run.h"
 #include "cli/tree/list/scan.h"
-#include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/status_internal.h"
 #include "crypto/count_of.h"
 #include "node/base/time_units.h"
+#include "node/text/text.h"
 #include "tests/sync/two_way/stories.h"
 
 #define DEFAULT_SEEDS 200
@@ -55,7 +56,8 @@ static struct world {
     uint64_t batch_files;
     struct run_plot plot;
     bool is_in_engine, is_before_steps, has_snapshot, may_accept, is_calm;
-    bool hides, has_small_disks;
+    bool hides, has_small_disks, has_rules;
+    uint64_t notices;
     struct {
         size_t side;
         char from[MODEL_PATH_SIZE], to[MODEL_PATH_SIZE];
@@ -91,6 +93,10 @@ static size_t select_machine(size_t machine) {
     disk_select(machine);
     disk_is_full = w.machines[machine].is_full;
     return before;
+}
+
+void world_select(size_t machine) {
+    (void)select_machine(machine);
 }
 
 static const struct model_side *side_of(size_t side) {
@@ -185,12 +191,13 @@ static uint32_t draw_mode(void) {
 }
 
 /* Two saves may have the same size and time, if both are in the present tick of the clock. */
-static void save(size_t side, struct model_file file, bool keeps_time) {
+static uint64_t save(size_t side, struct model_file file, bool keeps_time) {
     file.content = oracle_new_content();
     file.is_durable = one_in(2);
     file.mtime_ns = keeps_time ? file.mtime_ns : model_now_ns / TIME_UNIT_NS * TIME_UNIT_NS;
     model_log("a user of %zu saves %s as %" PRIu64 ", mode %o", side, file.path, file.content, file.mode);
     side_of(side)->save(&file, keeps_time || one_in(2));
+    return file.content;
 }
 
 static bool has_twin(const struct model_listing *files, const struct model_file *file, const char *path) {
@@ -237,7 +244,30 @@ static bool may_rename_back(size_t side, const struct model_file *file) {
     return w.last_rename.side == side && strcmp(w.last_rename.to, file->path) == 0;
 }
 
+/* Any side may get the shared rules, and a disk also its own. */
+static void change_rules(size_t side, const struct model_listing *files) {
+    struct model_file file = {
+        .size = SMALL_SIZE * (RULE_D + model_draw(RULES - RULE_D)), .mode = 0600, .owner = MODEL_USER};
+    const bool is_own = side != FOLDER && one_in(2);
+    (void)snprintf(file.path, sizeof(file.path), "%s", is_own ? IGNORE_OWN_PATH : IGNORE_SHARED_PATH);
+    for (const struct model_file *f = files->files; f < files->files + files->count; f++) {
+        if (strcmp(f->path, file.path) == 0 && one_in(2)) {
+            model_log("a user of %zu removes %s", side, f->path);
+            side_of(side)->remove(f->path);
+            return;
+        }
+    }
+    const uint64_t content = save(side, file, false);
+    if (is_own) {
+        oracle_need_not_survive(content);
+    }
+}
+
 static void change(size_t side, const struct model_listing *files) {
+    if (w.has_rules && one_in(6)) {
+        change_rules(side, files);
+        return;
+    }
     const struct model_file *old = files->count > 0 ? &files->files[model_draw(files->count)] : NULL;
     struct model_file file = {.size = SMALL_SIZE * (1 + one_in(3)), .mode = draw_mode(), .owner = MODEL_USER};
     file.size = w.has_small_disks && one_in(3) ? PHOTO_SIZE : file.size;
@@ -472,6 +502,24 @@ REPLACE(void, merge_admit_small, struct merge *m, struct batch_limits limits) {
     real_merge_admit_small(m, is_stopping ? limits : (struct batch_limits){w.batch_files, 3 * SMALL_SIZE});
 }
 
+/* The files of the models have no text. */
+extern __typeof__(text_decode) real_text_decode __asm__("__real_text_decode");
+REPLACE(int, text_decode, const void *bytes, size_t size, enum text_form form, struct text *out) {
+    static const char *const lines[RULES] = {"", "/d", "/d/g", "b", ":junk", "*"};
+    const char *line = lines[size / SMALL_SIZE % RULES];
+    return real_text_decode(line, strlen(line), form, out);
+}
+
+extern __typeof__(notice_rename) real_notice_rename __asm__("__real_notice_rename");
+REPLACE(void, notice_rename, void *ctx, const char *path, const char *new_path) {
+    w.notices++;
+    real_notice_rename(ctx, path, new_path);
+}
+
+uint64_t world_count_notices(void) {
+    return w.notices;
+}
+
 /* A call on the disk that fails in a scan, or in the reading of a file, hides a path. */
 extern __typeof__(scan_tree) real_scan_tree __asm__("__real_scan_tree");
 REPLACE(void, scan_tree, const struct scan_params *params, const struct tree_scope *scope, struct tree_entries *out) {
@@ -517,13 +565,13 @@ static void mark_differences(struct mirror *mirror, const struct model_listing *
         for (const struct model_file *g = b->files; g < b->files + b->count; g++) {
             is_same |= strcmp(f->path, g->path) == 0 && f->content == g->content && f->mode == g->mode;
         }
-        if (!is_same && is_of_user(f)) {
+        if (!is_same && (is_of_user(f) || strcmp(f->path, CONFIRMED_PATH) == 0)) {
             mirror_mark(mirror, MARK_ENTRY, f->path);
         }
     }
 }
 
-static void run_pass(struct machine *m) {
+static void mark_changes(struct machine *m) {
     static struct model_listing now;
     for (size_t i = 0; i < COUNT_OF(m->seen); i++) {
         world_list(i == 0 ? w.current : FOLDER, &now);
@@ -531,6 +579,10 @@ static void run_pass(struct machine *m) {
         mark_differences(m->watcher, &m->seen[i], &now);
         m->seen[i] = now;
     }
+}
+
+static void run_pass(struct machine *m) {
+    mark_changes(m);
     model_now_ns += PASS_NS;
     mirror_confirm(m->watcher, model_now_ns / NS_PER_MS);
     mirror_confirm_folder(m->watcher, model_now_ns / NS_PER_MS);
@@ -570,6 +622,13 @@ REPLACE(int, mirror_run, const struct mirror_options *options, struct tree_optio
         } else if (event == 3 && one_in(6) && mirror.two_way->users == 0) {
             harm_machine();
         }
+    }
+    if (exit_code == CLI_DONE && !m->is_dead && one_in(2)) {
+        model_log("the watcher of %zu is stopped", w.current);
+        two_way_stop(mirror.two_way);
+        mark_changes(m);
+        dirty_hurry(&mirror.dirty);
+        run_pass(m);
     }
     m->watcher = NULL;
     mirror_close(&mirror);
@@ -611,6 +670,21 @@ static int run_sync(size_t machine, bool watches, bool allows_empty) {
     return exit_code;
 }
 
+/* The shared rules are a file like any other, so its edits and conflicts may bring it back. */
+static void remove_rules(void) {
+    static struct model_listing before;
+    for (size_t side = 0; side <= FOLDER; side++) {
+        (void)select_machine(side % MODEL_DISKS);
+        world_list(side, &before);
+        for (const struct model_file *f = before.files; f < before.files + before.count; f++) {
+            if (strcmp(f->path, IGNORE_SHARED_PATH) == 0 || strcmp(f->path, IGNORE_OWN_PATH) == 0) {
+                side_of(side)->remove(f->path);
+            }
+        }
+        oracle_user_changed(side, &before);
+    }
+}
+
 void world_settle(void) {
     w.event_odds = 0;
     folder_is_full = false;
@@ -625,6 +699,7 @@ void world_settle(void) {
     }
     for (int round = 0; round < SETTLING_ROUNDS; round++) {
         const uint64_t writes = oracle_counts.writes;
+        remove_rules();
         for (size_t machine = 0; machine < MODEL_DISKS; machine++) {
             if (run_sync(machine, false, true) != CLI_DONE && !w.setup.disks[machine].is_exfat) {
                 model_fail("a run without faults fails");
@@ -643,6 +718,7 @@ static void draw_setup(void) {
     w.setup.is_private = one_in(3);
     w.is_calm = one_in(2);
     w.hides = one_in(3);
+    w.has_rules = !w.hides && w.setup.sole_writer == NO_WRITER && one_in(2);
     w.has_small_disks = one_in(4);
     w.batch_files = one_in(2) ? 2 : MODEL_FILES_MAX;
     for (size_t machine = 0; machine < MODEL_DISKS; machine++) {
@@ -712,6 +788,16 @@ static void run_seed(uint64_t seed) {
         (void)select_machine(0);
         stories_overfill(limit_disk);
     }
+    episodes_run_one();
+}
+
+void world_begin_episode(size_t sole_writer) {
+    memset(&w, 0, sizeof(w));
+    draw_setup();
+    w.setup.sole_writer = sole_writer;
+    w.setup.is_private = w.hides = w.has_rules = w.has_small_disks = false;
+    folder_reset();
+    oracle_reset(&w.setup);
 }
 
 void world_begin_story(uint64_t seed, size_t sole_writer, bool is_exfat) {
@@ -731,8 +817,9 @@ void world_begin_story(uint64_t seed, size_t sole_writer, bool is_exfat) {
 
 int world_run_story(struct run_plot plot) {
     w.plot = plot;
-    w.machines[0].filter = plot.excludes ? &filters[0] : NULL;
-    const int exit_code = run_sync(0, false, false);
+    (void)select_machine(plot.machine);
+    w.machines[plot.machine].filter = plot.excludes ? &filters[0] : NULL;
+    const int exit_code = run_sync(plot.machine, false, plot.allows_empty);
     w.plot = (struct run_plot){0};
     return exit_code;
 }

@@ -1,0 +1,217 @@
+#!/bin/sh
+# What a household needs of a two-way sync: confirmations that travel, ignore rules, local renames, and watchers that
+# neither wait for a bulk nor forget a save when they are stopped.
+# shellcheck shell=dash source=tests/e2e/two_way_lib.sh
+. "$(dirname "$0")/two_way_lib.sh"
+
+fill() { # DIRECTORY COUNT
+    mkdir -p "$1"
+    for i in $(seq "$2"); do echo "$1 $i" >"$1/$i"; done
+}
+
+begin() { # FOLDER
+    folder=$1
+    rm -rf a b c
+    fill a/kept 6
+}
+
+all_sync() {
+    for directory in a b c a; do must sync --two-way "$directory" "$folder"; done
+}
+
+is_stored() { # PATH
+    shoal 1 stat "$folder$1" >/dev/null 2>&1
+}
+
+is_not_stored() { # PATH
+    ! is_stored "$1"
+}
+
+warns() { # TEXT
+    grep -q -- "$1" "$work/stderr" || fail "$folder: no '$1' in: $(cat "$work/stderr")"
+}
+
+watcher() { # DIRECTORY
+    background "$1" "$SHOAL" sync -d 1 --two-way --watch "$1" "$folder"
+    logs "$1" 'whole tree'
+}
+
+has_line() { # FILE LINE
+    grep -qsx "$2" "$1"
+}
+
+found 1 --arcs 4
+must bucket create plain
+must bucket create tree layout=fs keep=1d
+must bucket create locked versioning=enabled
+must bucket create secret --encrypt
+
+# ---- confirmations and renames, in each kind of bucket ----
+
+for bucket in plain/a/ tree/a/ locked/a/ secret/; do
+    begin "$bucket"
+    fill a/zip 20
+    mkdir a/zip/empty
+    all_sync
+    rm -r a/zip
+    syncs "a large deletion is held" 1 '.held == 21' a
+    syncs "and confirmed" 0 '.removed == 20' a --allow-empty
+    rm a/kept/1
+    must sync --two-way a "$folder"
+    syncs "a machine that was asleep follows, also with the next deletion" 0 '.trashed == 21' b
+    holds "a deleted directory stays" [ ! -e b/zip ]
+
+    must undo -r "${folder}zip/"
+    all_sync
+    must rm -r -f "${folder}zip/"
+    syncs "it covers no later loss of the same files" 1 '.held >= 20' b
+    syncs "that is confirmed anew" 0 '.trashed == 20' a --allow-empty
+
+    setfattr -n user.colour -v red b/kept/2
+    must sync --two-way b "$folder"
+    before=$(stat -c %i b/kept/2)
+    mv a/kept a/renamed
+    must sync --two-way a "$folder"
+    syncs "a rename arrives" 0 '.fetched == 5 and .trashed == 5 and .already_stored == .size' b
+    holds "a renamed file is rewritten" [ "$(stat -c %i b/renamed/2)" = "$before" ]
+    holds "it has lost an attribute" [ "$(getfattr --only-values -n user.colour b/renamed/2)" = red ]
+    agree "the rename has left nothing behind"
+done
+
+begin plain/held/
+fill a/zip 20
+mkdir a/zip/empty
+all_sync
+must backup backup
+must rm -r -f "${folder}zip/"
+syncs "a loss in the folder is held" 1 '.held == 21' b
+watcher c
+logs c 'held back'
+syncs "any machine can confirm it" 0 '.trashed == 20' a --allow-empty
+syncs "that ends the hold of another" 0 '.trashed == 20 and .held == 0' b
+wait_for 90 "and that of a watcher" [ ! -e c/zip ]
+stop c
+must restore backup "${folder}zip/"
+all_sync
+must rm -r -f "${folder}zip/"
+syncs "it covers no loss of files from a backup" 1 '.held >= 20' b
+head -c 9000000 /dev/zero | must put - "$folder.shoal-sync/confirmed-1"
+syncs "a record beyond the limit ends no hold" 1 '.held >= 20' b
+warns 'confirmed-1 is not used'
+syncs "the next confirmation replaces it" 0 '.trashed == 20' a --allow-empty
+syncs "and travels" 0 '.trashed == 20' b
+
+rm -r a/kept
+mkdir copy
+must sync --back copy "$folder"
+syncs "a user empties the folder" 0 '.removed == 6' a --allow-empty --max-delete 6
+refused 1 'no files' "the record is no file for a one-way sync" shoal 1 sync --back --delete copy "$folder"
+
+begin plain/edit/
+all_sync
+mv a/kept/1 a/first
+echo edited >b/kept/1
+must sync --two-way a "$folder"
+syncs "an edit misses a rename" 0 '.stored == 1 and .fetched == 1' b
+warns 'b/kept/1 was edited on one machine, and renamed to first on another'
+
+# ---- ignore rules ----
+
+begin plain/rules/
+fill a/Videos 3
+fill a/build 2
+printf '\357\273\277:junk\r\n/build\r\n' >a/.shoalignore
+touch a/kept/.1.swp a/kept/film.part a/kept/lu123.tmp a/kept/.DS_Store 'a/kept/.~lock.1#' "a/kept/~\$1.docx"
+syncs "junk stays, and the locks of office programs travel" 0 '.stored == 12' a
+fill b/build 1
+mkdir -p b/.shoal-sync
+echo /Videos >b/.shoal-sync/ignore
+syncs "both files apply to a first run" 0 '.stored == 0 and .fetched == 9' b
+holds "an ignored directory is fetched" [ ! -e b/Videos ]
+must sync --two-way c "$folder"
+
+watcher c
+echo /Videos >c/.shoal-sync/ignore
+rm -r c/Videos
+echo later >c/later
+wait_for 90 "a later change" is_stored later
+rm c/.shoal-sync/ignore
+wait_for 90 "a watcher reloads its own rules, and has deleted nothing" [ -f c/Videos/3 ]
+echo :junk >a/.shoalignore
+fill c/build 3
+rm -r a/build b/build
+must sync --two-way a "$folder"
+wait_for 90 "and the shared ones" is_stored build/3
+stop c
+
+printf ':junk\n/../outside\n*.iso\n' >a/.shoalignore
+touch a/disk.iso
+must sync --two-way a "$folder"
+warns '.shoalignore:2 is not used'
+holds "a bad line ends the shared rules" is_not_stored disk.iso
+echo /../outside >b/.shoal-sync/ignore
+refused 1 'ignore:1: it matches nothing' "a bad line of its own stops a machine" shoal 1 sync --two-way b "$folder"
+rm b/.shoal-sync/ignore
+printf ':junk\n*.iso\n' >a/.shoalignore
+all_sync
+
+mkdir -p b/Videos/@eaDir
+touch b/Videos/.DS_Store b/Videos/@eaDir/thumb c/Videos/disk.iso
+rm -r a/Videos
+must sync --two-way a "$folder"
+syncs "junk goes with its directory" 0 '.trashed == 3' b
+holds "the directory stays" [ ! -e b/Videos ]
+holds "junk is not in the trash" [ -n "$(find b/.shoal-sync/trash -name thumb)" ]
+syncs "another ignored file keeps it" 0 '.trashed == 3' c
+warns 'c/Videos: it was deleted on another machine, but has ignored files here'
+rm c/Videos/disk.iso
+must sync --two-way c "$folder"
+holds "the remedy does not help" [ ! -e c/Videos ]
+
+echo /build/1 >b/.shoal-sync/ignore
+rm -r b/build
+must sync --two-way b "$folder"
+warns 'stays in the folder for its ignored files'
+holds "an ignored file is removed" is_stored build/1
+echo /build >b/.shoal-sync/ignore
+must sync --two-way b "$folder"
+holds "the first remedy does not help" [ ! -s "$work/stderr" ]
+echo /build/1 >b/.shoal-sync/ignore
+must rm -r -f "${folder}build/"
+must sync --two-way b "$folder"
+holds "the second remedy does not help" [ ! -s "$work/stderr" ]
+
+begin plain/clutter/
+mkdir b
+echo one >a/.DS_Store
+echo two >b/.DS_Store
+must sync --two-way a "$folder"
+syncs "without rules, clutter travels, but makes no conflict copy" 0 '.conflicts == [] and .fetched == 7' b
+
+# ---- watchers ----
+
+begin plain/watch/
+fill a/many 300
+random_file a/many/film 3000000
+watcher a
+grep -q 'whole tree: 307 copied' a.log || fail "the first line precedes the bulk: $(cat a.log)"
+watcher b
+before=$(stat -c %i b/many/film b/many/300)
+mv a/many a/moved
+wait_for 90 "a rename between watchers" [ ! -e b/many ]
+holds "a watcher rewrites a renamed file" [ "$(stat -c %i b/moved/film b/moved/300)" = "$before" ]
+cp -p a/moved/film a/copy
+wait_for 90 "a copy with the same time arrives too" [ -f b/copy ]
+stop b
+grep -q incomplete a.log b.log && fail "a rename fails: $(cat a.log b.log)"
+
+kill -STOP "$(cat a.pid)"
+echo last >a/kept/1
+random_file a/document 2000000
+kill -TERM "$(cat a.pid)"
+kill -CONT "$(cat a.pid)"
+wait "$(cat a.pid)" || fail "the watcher ends with status $?"
+must sync --two-way b "$folder"
+holds "a stopped watcher forgets a save" has_line b/kept/1 last
+holds "or a larger one" cmp -s a/document b/document
+ok "a stopped watcher first stores its saves"
