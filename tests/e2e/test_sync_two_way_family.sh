@@ -107,6 +107,17 @@ must sync --back copy "$folder"
 syncs "a user empties the folder" 0 '.removed == 6' a --allow-empty --max-delete 6
 refused 1 'no files' "the record is no file for a one-way sync" shoal 1 sync --back --delete copy "$folder"
 
+folder=plain/fixture/
+rm -r a
+mkdir -p a/lost/empty
+echo kept >a/kept
+for i in 1 2 3 4; do echo "$i" >"a/lost/$i"; done
+must sync --two-way a "$folder"
+must rm -r -f "${folder}lost/"
+syncs "a loss without a record" 1 '.held == 5' a
+must put "$e2e/../compat/sync-confirmed-1/confirmed-1" "$folder.shoal-sync/confirmed-1"
+syncs "a record of format 1 confirms it" 0 '.trashed == 4' a
+
 begin plain/edit/
 all_sync
 mv a/kept/1 a/first

@@ -10,14 +10,14 @@
 /* The disk on which the file was renamed may have cut its time off: NTFS, exFAT, HFS+ and FAT. */
 static const uint64_t time_units_ns[] = {1, 100, 10 * NS_PER_MS, NS_PER_SECOND, 2 * NS_PER_SECOND};
 
-struct candidate {
+struct rename_candidate {
     uint64_t key;
     struct merge_item *item;
     const char *new_path;
 };
 
-struct candidates {
-    struct candidate *all; /* sorted by key, and then by path */
+struct rename_candidates {
+    struct rename_candidate *all; /* sorted by key, and then by path */
     size_t count;
 };
 
@@ -52,20 +52,20 @@ static bool is_renamed_file(const struct tree_entry *file, const struct agreed_r
 typedef bool candidate_test(const struct merge *m, const struct merge_item *item, uint64_t *ret_key);
 
 static int by_key(const void *left, const void *right) {
-    const struct candidate *a = left, *b = right;
+    const struct rename_candidate *a = left, *b = right;
     if (a->key != b->key) {
         return a->key < b->key ? -1 : 1;
     }
     return (a->item > b->item) - (a->item < b->item);
 }
 
-static struct candidates collect(const struct merge *m, candidate_test *takes) {
-    struct candidates found = {calloc(m->count, sizeof(*found.all)), 0}; /* Unused pages cost nothing. */
+static struct rename_candidates collect(const struct merge *m, candidate_test *takes) {
+    struct rename_candidates found = {calloc(m->count, sizeof(*found.all)), 0}; /* Unused pages cost nothing. */
     CHECK(found.all);
     for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
         uint64_t key;
         if (!item_entry(item)->is_directory && takes(m, item, &key)) {
-            found.all[found.count++] = (struct candidate){.key = key, .item = item};
+            found.all[found.count++] = (struct rename_candidate){.key = key, .item = item};
         }
     }
     qsort(found.all, found.count, sizeof(*found.all), by_key);
@@ -73,7 +73,8 @@ static struct candidates collect(const struct merge *m, candidate_test *takes) {
 }
 
 /* Returns the candidate with this key that follows `last`, or the first one if that is NULL. */
-static struct candidate *find_next(const struct candidates *c, uint64_t key, struct candidate *last) {
+static struct rename_candidate *find_next(const struct rename_candidates *c, uint64_t key,
+                                          struct rename_candidate *last) {
     size_t first = last ? (size_t)(last + 1 - c->all) : 0, end = last ? first : c->count;
     while (first < end) {
         const size_t middle = first + (end - first) / 2;
@@ -112,7 +113,7 @@ static bool is_old_path(const struct merge *m, const struct merge_item *item, ui
 
 /* Equal files pair up in the order of their paths, which the rename of a directory keeps. */
 void moves_pair(struct merge *m) {
-    struct candidates old = collect(m, is_old_path), new = collect(m, is_new_path);
+    struct rename_candidates old = collect(m, is_old_path), new = collect(m, is_new_path);
     for (size_t o = 0, n = 0; o < old.count && n < new.count;) {
         struct merge_item *source = old.all[o].item, *target = new.all[n].item;
         const uint64_t old_key = old.all[o].key, new_key = new.all[n].key;
@@ -140,12 +141,12 @@ static bool has_known_content(const struct merge *m, const struct merge_item *it
 }
 
 static void defer_twins(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
-    const struct candidates *new = ctx;
+    const struct rename_candidates *new = ctx;
     (void)key;
     if (path.is_directory || row->mark != ROW_UNMARKED) {
         return;
     }
-    for (struct candidate *c = NULL; (c = find_next(new, key_of_row(row), c)) != NULL;) {
+    for (struct rename_candidate *c = NULL; (c = find_next(new, key_of_row(row), c)) != NULL;) {
         if (c->item->state == ITEM_NEW && is_renamed_file(c->item->entry[SIDE_STORED], row)) {
             c->item->state = ITEM_DEFERRED;
             c->item->awaits_source = true;
@@ -155,7 +156,7 @@ static void defer_twins(void *ctx, uint64_t key, struct row_path path, const str
 }
 
 void moves_defer_halves(struct merge *m) {
-    struct candidates new = collect(m, has_known_content);
+    struct rename_candidates new = collect(m, has_known_content);
     if (new.count > 0) {
         rows_each(m->base, BASE_AGREED, defer_twins, &new);
     }
@@ -175,8 +176,8 @@ static bool has_returned(const struct merge *m, const struct merge_item *item, u
     return !digest_equal(&row.digest, &item_entry(item)->digest);
 }
 
-static void note_new_path(const struct candidates *edits, uint64_t key, const char *path, uint64_t path_key) {
-    struct candidate *c = find_next(edits, key, NULL);
+static void note_new_path(const struct rename_candidates *edits, uint64_t key, const char *path, uint64_t path_key) {
+    struct rename_candidate *c = find_next(edits, key, NULL);
     while (c && (c->new_path || c->item->key == path_key)) {
         c = find_next(edits, key, c);
     }
@@ -192,8 +193,9 @@ static void note_row(void *ctx, uint64_t key, struct row_path path, const struct
 }
 
 /* A local file that the background will read has no digest yet. */
-static void note_unread_file(const struct merge *m, const struct candidates *edits, const struct tree_entry *local) {
-    for (struct candidate *c = edits->all; c < edits->all + edits->count; c++) {
+static void note_unread_file(const struct merge *m, const struct rename_candidates *edits,
+                             const struct tree_entry *local) {
+    for (struct rename_candidate *c = edits->all; c < edits->all + edits->count; c++) {
         struct agreed_row row;
         CHECK(get_row(m, c->item, &row));
         if (!c->new_path && row.size == local->size && row.time_ns[SIDE_LOCAL] == local->metadata.mtime_ns) {
@@ -204,7 +206,7 @@ static void note_unread_file(const struct merge *m, const struct candidates *edi
 }
 
 void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, void *ctx) {
-    struct candidates edits = collect(m, has_returned);
+    struct rename_candidates edits = collect(m, has_returned);
     for (const struct merge_item *item = merge_first(m); edits.count > 0 && item != merge_end(m); item++) {
         const struct tree_entry *file = item_entry(item);
         if (file->is_directory || item->state == ITEM_LEFT_OUT || base_has(m->base, BASE_AGREED, item->key)) {
@@ -219,7 +221,7 @@ void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, 
     if (edits.count > 0) {
         rows_each(m->base, BASE_AGREED, note_row, &edits);
     }
-    for (const struct candidate *c = edits.all; c < edits.all + edits.count; c++) {
+    for (const struct rename_candidate *c = edits.all; c < edits.all + edits.count; c++) {
         if (c->new_path) {
             visit(ctx, item_entry(c->item)->path, c->new_path);
         }

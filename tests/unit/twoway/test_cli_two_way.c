@@ -19,6 +19,7 @@ struct merge_case {
     struct tree_entries listings[SIDES];
     struct merge merge;
     struct loss_memory memory[SIDES];
+    struct key_set confirmed;
     uint64_t now_ms;
     uint32_t modes[SIDES];
     char failing; /* the file whose copy fails */
@@ -53,16 +54,21 @@ static void apply(struct merge_case *c, bool deletes) {
     (void)merge_record(&c->merge, true);
 }
 
-/* Returns the deleted files. */
-static const char *run(struct merge_case *c, const char *local, const char *stored) {
+static void list_both(struct merge_case *c, const char *local, const char *stored) {
     struct tree_scope scope;
     merge_release(&c->merge);
     list(c, SIDE_LOCAL, local);
     list(c, SIDE_STORED, stored);
     scope_init(&scope, NULL, 0);
+    c->merge.confirmed = &c->confirmed;
     merge_begin(&c->merge, (struct tree_entries *[]){&c->listings[0], &c->listings[1]}, &scope, &(struct filter){0});
     scope_release(&scope);
-    assert_false(merge_admit(&c->merge, (struct batch_limits){UINT64_MAX, UINT64_MAX, UINT64_MAX}));
+}
+
+/* Returns the deleted files. */
+static const char *run(struct merge_case *c, const char *local, const char *stored) {
+    list_both(c, local, stored);
+    assert_false(merge_admit(&c->merge, (struct batch_limits){UINT64_MAX, UINT64_MAX}));
     merge_plan_files(&c->merge);
     apply(c, false);
     merge_judge(&c->merge, c->memory, &(struct key_set){0}, c->now_ms);
@@ -222,6 +228,31 @@ TEST(the_census_follows_each_change_of_the_rows) {
 }
 
 /* Release 0.8.0 ignores a row that does not end with its path. */
+/* A letter's file has as many bytes as its code. Returns the files that are not left to the background. */
+static const char *admit_small(struct merge_case *c, const char *local, const char *stored,
+                               struct batch_limits limits) {
+    size_t count = 0;
+    list_both(c, local, stored);
+    merge_admit_small(&c->merge, limits);
+    for (const struct merge_item *item = merge_first(&c->merge); item != merge_end(&c->merge); item++) {
+        if (item->state == ITEM_OPEN) {
+            c->deleted[count++] = item_entry(item)->path[0];
+        }
+    }
+    c->deleted[count] = '\0';
+    return c->deleted;
+}
+
+TEST(a_bulk_takes_neither_smaller_files_nor_edits_along) {
+    struct merge_case c;
+    begin(&c, "");
+    assert_string_equal(admit_small(&c, "+abc", "", (struct batch_limits){4, 1000}), "+abc");
+    assert_string_equal(admit_small(&c, "+abc", "", (struct batch_limits){3, 1000}), "+");
+    assert_string_equal(admit_small(&c, "+abc", "", (struct batch_limits){4, 200}), "+");
+    assert_string_equal(admit_small(&c, "abcd", "cefg", (struct batch_limits){3, 1000}), "c");
+    end(&c);
+}
+
 TEST(only_a_marked_row_has_a_byte_after_its_path) {
     const struct row_path path = {"file", false};
     struct sync_base base;
