@@ -1,6 +1,7 @@
 /* Scenarios about the chunks of a witness. Nodes 1 and 2 hold the data of the only arc. */
 #include <string.h>
 
+#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "simnet/faults/forge.h"
 #include "simnet/scenarios/coded_fixture.h"
@@ -9,6 +10,7 @@
 #include "simnet/swarm/holdings.h"
 
 #define WITNESS 3
+#define VOTERS 3
 #define LIMIT_MS 120000
 #define HANG_MS 4000 /* Shorter than the timeout of a claim. */
 #define NODE(n) (1u << (n))
@@ -379,6 +381,48 @@ void scenario_witness_needed(struct script *s) {
     await_holders(&f, NODE(1), "with one data node");
     coded_fill_disk(d, 2, false);
     fixture_end(d);
+}
+
+/* The other nodes cannot fetch the chunk until all three voters have their new roles. */
+static void change_voters_roles(struct script *s, uint32_t nodes, const enum member_role roles[VOTERS]) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = nodes, .unique = true});
+    const struct coded_file f = coded_put(d);
+    fixture_wait_healthy(d);
+    const unsigned voters = holders(&f);
+    for (uint32_t node = 1; node <= nodes; node++) {
+        if (!(voters & NODE(node))) {
+            coded_fill_disk(d, node, true);
+        }
+    }
+
+    unsigned changed = 0;
+    for (uint32_t node = 1; node <= nodes && changed < VOTERS; node++) {
+        if (voters & NODE(node)) {
+            script_log(s, "node %u gets the role %d", (unsigned)node, (int)roles[changed]);
+            set_role(d, node, roles[changed++]);
+        }
+    }
+    script_require(s, changed == VOTERS, "the arc has three voters");
+
+    for (uint32_t node = 1; node <= nodes; node++) {
+        coded_fill_disk(d, node, false);
+    }
+    fixture_wait_healthy(d);
+    expect_readable(&f, 1);
+    fixture_end(d);
+}
+
+/* The first steady node that gets a vote can take those of several witnesses. */
+void scenario_voters_change_roles(struct script *s) {
+    static const enum member_role roles[][VOTERS] = {
+        {MEMBER_WITNESS, MEMBER_WITNESS, MEMBER_WITNESS},  {MEMBER_WITNESS, MEMBER_WITNESS, MEMBER_PART_TIME},
+        {MEMBER_WITNESS, MEMBER_WITNESS, MEMBER_STEADY},   {MEMBER_WITNESS, MEMBER_PART_TIME, MEMBER_PART_TIME},
+        {MEMBER_WITNESS, MEMBER_PART_TIME, MEMBER_STEADY}, {MEMBER_PART_TIME, MEMBER_PART_TIME, MEMBER_PART_TIME}};
+    for (uint32_t nodes = VOTERS + 2; nodes <= 2 * VOTERS; nodes++) {
+        for (size_t i = 0; i < COUNT_OF(roles) && !s->failed; i++) {
+            change_voters_roles(s, nodes, roles[i]);
+        }
+    }
 }
 
 /* The witness notices the end of the move as it begins a pass, which outlasts the rest between two passes. */

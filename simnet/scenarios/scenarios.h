@@ -734,6 +734,7 @@
     X(witness_relied_on, "witness-relied-on", "I6, a claim and a change of role cancel a release")                     \
     X(witness_move, "witness-move", "I6, a witness does not count as a holder in a move")                              \
     X(witness_needed, "witness-needed", "a change of role leaves a move with two witnesses")                           \
+    X(voters_change_roles, "voters-change-roles", "I24, an arc moves on whatever roles its voters get at once")        \
     X(witness_slow_pass, "witness-slow-pass", "a witness with a slow disk runs one pass at a time")                    \
     X(witness_move_waits, "witness-move-waits", "no move to a witness begins beside a full node that lacks chunks")    \
     X(witness_all_full, "witness-all-full", "I22, a full witness does not replace a full voter")                       \

@@ -6,14 +6,14 @@
 #include "node/groups/placement/guards_internal.h"
 
 struct voter_nodes {
-    uint32_t nodes[RAFT_REPLICAS_MAX + 1];
+    uint32_t nodes[RAFT_REPLICAS_MAX];
     unsigned count;
 };
 
-static struct voter_nodes voters_without(const struct raft_config *config, const struct raft_replica *leaving) {
+static struct voter_nodes new_voters(const struct raft_config *config) {
     struct voter_nodes voters = {0};
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
-        if ((row->flags & RAFT_VOTER) && row != leaving) {
+        if (row->flags & RAFT_VOTER) {
             voters.nodes[voters.count++] = row->node;
         }
     }
@@ -34,7 +34,7 @@ static bool is_planned(const struct replica *r) {
 
 static bool is_weaker(const struct replica *r, const struct voter_nodes *next, enum domain_kind kind) {
     const struct members *members = r->groups->members;
-    const struct voter_nodes now = voters_without(raft_config(r->raft), NULL);
+    const struct voter_nodes now = new_voters(raft_config(r->raft));
     const uint32_t *placed = NULL;
     const unsigned placed_count = groups_placed(r->groups, r->group, &placed);
     const unsigned at_start = domains_strength(members, kind, now.nodes, now.count);
@@ -46,13 +46,7 @@ static bool weakens(const struct replica *r, const struct voter_nodes *next) {
     return is_planned(r) && (is_weaker(r, next, DOMAIN_HOST) || is_weaker(r, next, DOMAIN_ZONE));
 }
 
-bool domain_guard_may_swap(const struct replica *r, uint32_t arriving, const struct raft_replica *leaving) {
-    struct voter_nodes next = voters_without(raft_config(r->raft), leaving);
-    next.nodes[next.count++] = arriving;
-    return !weakens(r, &next);
-}
-
 bool domain_guard_may_enter(const struct replica *r, const struct raft_config *joint) {
-    const struct voter_nodes next = voters_without(joint, NULL);
+    const struct voter_nodes next = new_voters(joint);
     return !weakens(r, &next);
 }

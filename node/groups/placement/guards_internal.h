@@ -17,8 +17,7 @@ bool replica_is_destroyed(const struct replica *r, const struct raft_replica *ro
 /* Returns whether the joint configuration may be left. Requires shard_guard_ready. */
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
 
-/* domain_guard.c, for the leader of a configuration that is not joint. `leaving` is one of its rows, or NULL. */
-bool domain_guard_may_swap(const struct replica *r, uint32_t arriving, const struct raft_replica *leaving);
+/* domain_guard.c, for the leader of a configuration that is not joint. */
 bool domain_guard_may_enter(const struct replica *r, const struct raft_config *joint);
 
 /* recoding.c, for a leader. */

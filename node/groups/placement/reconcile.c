@@ -390,7 +390,7 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
     if (promotion_lacks_space(r, learner, leaving)) {
         return;
     }
-    const struct raft_config joint = plan_joint(r, config, learner->id, leaving ? leaving->id : 0);
+    const struct raft_config joint = plan_promotion(r, config, goal, learner);
     if (goal_has(goal, learner->node) && !domain_guard_may_enter(r, &joint)) {
         return;
     }

@@ -196,6 +196,28 @@ struct raft_config plan_direct(const struct replica *r, const struct raft_config
     return joint;
 }
 
+struct raft_config plan_promotion(const struct replica *r, const struct raft_config *now, const struct goal *goal,
+                                  const struct raft_replica *learner) {
+    const struct raft_replica *leaving = plan_replaced_voter(r, now, goal, learner->node);
+    return plan_joint(r, now, learner->id, leaving ? leaving->id : 0);
+}
+
+/* This must judge the very configuration that the promotion would propose. Otherwise the group could choose a single
+ * step that the guard then refuses for ever. */
+static bool promotion_weakens(const struct replica *r, const struct raft_config *now, const struct goal *goal,
+                              uint32_t node) {
+    struct raft_config config = *now;
+    if (!raft_config_find_node(&config, node)) {
+        if (config.count == RAFT_REPLICAS_MAX) {
+            return false; /* The node cannot become a learner yet. */
+        }
+        config.replicas[config.count++] =
+            (struct raft_replica){.id = config.next_id, .node = node, .flags = RAFT_LEARNER};
+    }
+    const struct raft_config joint = plan_promotion(r, &config, goal, raft_config_find_node(&config, node));
+    return !domain_guard_may_enter(r, &joint);
+}
+
 /* Whether a single step that could come next would weaken the group. */
 bool plan_must_be_direct(const struct replica *r, const struct raft_config *config, const struct goal *goal) {
     bool is_missing = false;
@@ -205,7 +227,7 @@ bool plan_must_be_direct(const struct replica *r, const struct raft_config *conf
             continue;
         }
         is_missing = true;
-        if (roles_may_arrive(r, node) && !domain_guard_may_swap(r, node, plan_replaced_voter(r, config, goal, node))) {
+        if (roles_may_arrive(r, node) && promotion_weakens(r, config, goal, node)) {
             return true;
         }
     }

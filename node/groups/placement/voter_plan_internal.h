@@ -21,6 +21,8 @@ const struct raft_replica *plan_replaced_voter(const struct replica *r, const st
                                                const struct goal *goal, uint32_t arriving);
 struct raft_config plan_joint(const struct replica *r, const struct raft_config *now, uint64_t learner,
                               uint64_t leaving);
+struct raft_config plan_promotion(const struct replica *r, const struct raft_config *now, const struct goal *goal,
+                                  const struct raft_replica *learner);
 struct raft_config plan_removal(const struct replica *r, const struct raft_config *now, uint64_t leaving);
 struct raft_config plan_direct(const struct replica *r, const struct raft_config *now, const struct goal *goal);
 bool plan_must_be_direct(const struct replica *r, const struct raft_config *config, const struct goal *goal);
