@@ -3,14 +3,16 @@
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
+#include "cli/status/sync_machines.h"
 #include "cli/sync/watch/mirror.h"
 #include "cli/term/connect.h"
 #include "cli/term/local_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
+#include "cli/term/shell_text.h"
 #include "cli/sync/pair.h"
 #include "cli/tree/list/timed_listing.h"
-#include "cli/sync/twoway/two_way.h"
+#include "cli/sync/twoway/status.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -18,8 +20,9 @@
 struct sync_command {
     struct tree_options tree;
     struct mirror_options mirror;
-    bool has_folders;
+    bool has_folders, shows_status;
     const char *from_login, *to_login; /* NULL: the swarm of -d or -s */
+    struct recalled_folder recalled;
 };
 
 static int check_folder_options(struct cli_args *args) {
@@ -33,11 +36,27 @@ static int check_folder_options(struct cli_args *args) {
     return CLI_END;
 }
 
+static int check_status_options(struct cli_args *args, struct sync_command *c) {
+    const char *filters = "status two-way json exclude exclude-from include only";
+    const char *allowed = args->operand_count > 0 ? filters : "status two-way json";
+    if (cli_check_options(args, "with --status", cli_given_except(args, allowed), 0) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (tree_options_finish(args, &c->tree, true) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    c->tree.dry_run = c->mirror.two_way = true;
+    return cli_expect_operands(args, 0, 1);
+}
+
 static int sync_read_options(struct cli_args *args, struct sync_command *c) {
     struct tree_options *options = &c->tree;
     struct plan_options *plan = &options->plan;
     if (cli_parse(args, c) == CLI_STOP) {
         return CLI_STOP;
+    }
+    if (c->shows_status) {
+        return check_status_options(args, c);
     }
     if (mirror_check_options(args, &c->mirror) == CLI_STOP) {
         return CLI_STOP;
@@ -63,7 +82,7 @@ static int sync_read_options(struct cli_args *args, struct sync_command *c) {
     if (tree_options_finish(args, options, true) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (cli_expect_operands(args, 2, 2) == CLI_STOP) {
+    if (cli_expect_operands(args, c->mirror.two_way ? 1 : 2, 2) == CLI_STOP) {
         return CLI_STOP;
     }
 
@@ -80,7 +99,7 @@ static int sync_both_ways(struct sync_command *c, const struct tree *directory, 
         &(const struct two_way_params){&c->tree, directory, folder, false, c->mirror.no_hold, c->mirror.restore_held},
         &sync);
     if (exit_code == CLI_DONE) {
-        exit_code = two_way_run_once(sync);
+        exit_code = (c->shows_status ? status_show : two_way_run_once)(sync);
     }
     two_way_close(sync);
     return exit_code;
@@ -113,6 +132,40 @@ static int sync_directory(struct cli_args *args, struct sync_command *c) {
         return sync_trees(c, &folder, &directory);
     }
     return sync_trees(c, &directory, &folder);
+}
+
+static void select_recalled_swarm(struct cli_args *args, const struct recalled_folder *recalled) {
+    const bool has_login = recalled->login[0] != '\0';
+    if (args->swarm || args->dir_given || (!has_login && recalled->data[0] == '\0')) {
+        return;
+    }
+    args->swarm = has_login ? recalled->login : NULL;
+    args->remote = has_login;
+    args->dir_given = !has_login;
+    args->dir_is_of_system = false;
+    memcpy(args->dir, recalled->data, sizeof(args->dir));
+}
+
+/* The directory's disk may be unmounted, so a watcher fails with a status at which its unit retries. */
+static int sync_recalled(struct cli_args *args, struct sync_command *c) {
+    local_convert_operand(args, 0);
+    const char *path = args->operands[0];
+    if (!recall_read(path, &c->recalled)) {
+        cli_error("sync: %s remembers no folder; mount its disk, or first run 'shoal sync --two-way %s FOLDER'", path,
+                  SHELL_WORD(path));
+        return c->mirror.watch ? CLI_FAILED : CLI_USAGE;
+    }
+    select_recalled_swarm(args, &c->recalled);
+    const struct tree directory = tree_of_directory(path), folder = tree_of_folder(args, c->recalled.folder);
+    return sync_trees(c, &directory, &folder);
+}
+
+static int show_machines(const struct cli_args *args, bool as_json) {
+    struct shoal *shoal;
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    const int exit_code = sync_machines_print(shoal, as_json);
+    shoal_close(shoal);
+    return exit_code;
 }
 
 static struct cli_args swarm_of(const struct cli_args *args, const char *login) {
@@ -190,6 +243,10 @@ static int sync_run(struct cli_args *args) {
     c.tree.health.is_checked = true;
     if (sync_read_options(args, &c) == CLI_STOP) {
         exit_code = args->exit;
+    } else if (args->operand_count == 0) {
+        exit_code = show_machines(args, c.tree.json);
+    } else if (args->operand_count == 1) {
+        exit_code = sync_recalled(args, &c);
     } else if (c.has_folders) {
         exit_code = sync_folders(args, &c);
         explain_local_source(args->operands[0], exit_code);
@@ -225,6 +282,8 @@ static const struct cli_option options[] = {
      .refusal = "sync: --max-delete '{value}' is not a number of files"},
     {"checksum", 0, NULL, "Compare content instead of size and modification time.",
      CLI_FLAG(struct sync_command, tree.plan.checksum)},
+    {"status", 0, NULL, "Show the state of a two-way DIRECTORY, also offline. Without one, show that of each machine.",
+     CLI_FLAG(struct sync_command, shows_status)},
     {CLI_INCLUDE(mirror_option_table, struct sync_command, mirror)},
     {CLI_INCLUDE(tree_common_options, struct sync_command, tree)},
     {CLI_INCLUDE(tree_local_options, struct sync_command, tree)},
@@ -240,7 +299,8 @@ const struct cli_command command_sync = {
     .summary = "make a folder or a directory match another one",
     .synopsis = "  shoal sync [-d DIR] [--delete] [OPTION...] DIRECTORY FOLDER\n"
                 "  shoal sync [-d DIR] --back [--delete] [OPTION...] DIRECTORY FOLDER\n"
-                "  shoal sync [-d DIR] --two-way [--watch] [OPTION...] DIRECTORY FOLDER\n"
+                "  shoal sync [-d DIR] --two-way [--watch] [OPTION...] DIRECTORY [FOLDER]\n"
+                "  shoal sync [-d DIR] --status [--json] [DIRECTORY]\n"
                 "  shoal sync [-d DIR] --folders [--from-swarm NAME] [--to-swarm NAME] [OPTION...] SOURCE TARGET\n",
     .options = options,
     .description =
@@ -255,6 +315,14 @@ const struct cli_command command_sync = {
         "A missing file that an earlier run has excluded or could not read is fetched again. --dry-run shows\n"
         "the pending, held and conflicting files, also beside --watch. Its JSON is {stored, fetched, removed,\n"
         "trashed, unchanged, held, skipped, failed, size, already_stored, sent, conflicts, up_to_date}.\n\n"
+        "A two-way DIRECTORY remembers its folder, and its login or data directory. Without FOLDER, it uses\n"
+        "both, unless -d or -s is given. The COMMAND of --notify runs in sh, or in PowerShell on Windows,\n"
+        "for at most 30 seconds. It gets $SHOAL_SYNC_DIRECTORY, $SHOAL_SYNC_MESSAGE and $SHOAL_SYNC_PROBLEMS,\n"
+        "which has any of the words login, error, hold, space, failure, conflict and rename, or none.\n\n"
+        "The JSON of --status has {folder, last_sync, last_success, fetch_files, fetch_bytes,\n"
+        "needs_attention, problems}, with a count for each of those words. For DIRECTORY, it adds {offline,\n"
+        "pending_bytes, store_files, store_bytes, remove_files, examples: [{problem, path, detail}],\n"
+        "conflicts}. Otherwise it is an array, whose objects add {id, machine, directory, readable, state}.\n\n"
         "SOURCE and TARGET may be in any kinds of bucket. A whole encrypted bucket is copied without its\n"
         "key if TARGET is a new bucket, or has the same key.\n\n"
         "Deleting comes last, and is skipped if anything failed. Paths that are excluded, unreadable,\n"

@@ -9,7 +9,11 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/name_escape.h"
+#include "node/base/time_units.h"
+#include "node/system/system.h"
 
+#define MINUTE_MS 60000
+#define DAY_MS 86400000
 #define NUMBER_MAX (((uint64_t)1 << 53) - 1) /* Browsers round larger ones. */
 
 #define PROBLEM_ROW(constant, name, one, many) {name, one, many},
@@ -74,9 +78,29 @@ void sync_summary_describe(const struct sync_summary *summary, char out[SYNC_TEX
     sync_copy_text(all, out);
 }
 
+void sync_describe_time(uint64_t time_ms, char out[SYNC_TEXT_SIZE]) {
+    const uint64_t age_ms = saturating_sub(sys_wall_ms(), time_ms);
+    char time[FORMAT_TIME_MAX], age[FORMAT_DURATION_MAX];
+    if (time_ms == 0) {
+        sync_copy_text("never", out);
+        return;
+    }
+    uint64_t unit_ms = DAY_MS;
+    if (age_ms < DAY_MS) {
+        unit_ms = age_ms < MINUTE_MS ? MS_PER_SECOND : MINUTE_MS;
+    }
+    format_time(time_ms, time);
+    format_duration(age_ms - age_ms % unit_ms, age);
+    (void)snprintf(out, SYNC_TEXT_SIZE, "%s (%s ago)", time, age);
+}
+
 void sync_summary_put_json(struct json_writer *json, const struct sync_summary *summary) {
+    char problems[SYNC_TEXT_SIZE];
+    sync_summary_describe(summary, problems);
     JSON_PUT(json, json_or_null(summary->last_sync_ms > 0, json_time("last_sync", summary->last_sync_ms)),
-             json_or_null(summary->last_success_ms > 0, json_time("last_success", summary->last_success_ms)));
+             json_or_null(summary->last_success_ms > 0, json_time("last_success", summary->last_success_ms)),
+             json_uint("fetch_files", summary->incoming_files), json_uint("fetch_bytes", summary->incoming_bytes),
+             json_bool("needs_attention", problems[0] != '\0'));
     json_open_object(json, "problems");
     for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
         JSON_PUT(json, json_uint(kinds[kind].name, summary->problems[kind].count));

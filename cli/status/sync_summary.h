@@ -57,6 +57,7 @@ void sync_problems_clear(struct sync_problems *problems);
 /* Writes a text such as "2 files fail; 1 file is in conflict", or "" if there is no problem. */
 void sync_summary_describe(const struct sync_summary *summary, char out[SYNC_TEXT_SIZE]);
 void sync_problem_describe(enum sync_problem kind, uint64_t count, char out[SYNC_TEXT_SIZE]);
+void sync_describe_time(uint64_t time_ms, char out[SYNC_TEXT_SIZE]); /* with its age */
 
 /* Returns JSON, which the caller frees. */
 char *sync_summary_encode(const struct sync_summary *summary, bool with_examples);
@@ -66,7 +67,7 @@ bool sync_summary_decode(const char *bytes, size_t size, struct sync_summary *ou
 /* Writes the name of a folder's space. Returns false if that would be too long. */
 bool sync_space_name(const char *folder, char out[SHOAL_SPACE_NAME_MAX + 1]);
 bool sync_is_space(const char *name);
-/* Writes the members last_sync, last_success and problems. */
+/* Writes the members last_sync, last_success, fetch_files, fetch_bytes, needs_attention and problems. */
 void sync_summary_put_json(struct json_writer *json, const struct sync_summary *summary);
 
 #endif

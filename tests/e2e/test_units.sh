@@ -1,32 +1,77 @@
 #!/bin/sh
-# systemd accepts the units of the two-way sync and the backup, and their commands work with the options in the manual.
-# test_slow_package.sh runs the backup under systemd.
+# systemd accepts the units, and reads the recipes in the manual and in the packaged files as they are meant. The commands
+# of the two-way sync and the backup work. test_slow_package.sh runs the backup under systemd.
 # shellcheck shell=dash source=tests/e2e/watch_lib.sh
 . "$(dirname "$0")/watch_lib.sh"
 cli=$e2e/../../cli
-export SHOAL_DATA="$work/1"
-
-arguments_of() { # UNIT VARIABLE
-    local options
-    options=$(sed -n "s/.*'$2=\([^']*\)'.*/\1/p" "$cli/manual/two-way.md" | sed 's|/mnt/backup/||')
-    sed -n "s|^ExecStart=[^ ]*shoal \(.*\)\$$2\$|\1$options|p" "$cli/packaging/$1"
-}
-
-found 1 --arcs 1 --replicas 1
-mkdir Family
-echo rent >Family/budget.csv
-# shellcheck disable=SC2046 # systemd splits the words too
-background watcher "$SHOAL" $(arguments_of shoal-sync@.service SYNC_OPTIONS)
-logs watcher '1 copied'
-stop watcher
-# shellcheck disable=SC2046
-expect 0 "the command of the backup works" "$SHOAL" $(arguments_of shoal-backup@.service BACKUP_OPTIONS)
-expect 0 "the backup has the synced file" "$SHOAL" restore --to restored swarm docs/family/budget.csv
+units=$cli/packaging
 
 command -v systemd-analyze >/dev/null || skip 'systemd-analyze is not installed'
 for unit in shoal-sync@.service shoal-backup@.service shoal-backup@.timer; do
-    sed 's|^ExecStart=[^ ]*shoal |ExecStart=/bin/true |' "$cli/packaging/$unit" >"$unit" # The program must exist.
+    sed 's|^ExecStart=[^ ]*shoal |ExecStart=/bin/true |' "$units/$unit" >"$unit" # The program must exist.
 done
 # A wrong setting is only a warning.
 expect 0 "systemd loads the units" systemd-analyze verify --man=no ./shoal-backup@.service ./shoal-backup@.timer ./shoal-sync@.service
 ! grep -h shoal- "$work/stdout" "$work/stderr" || fail "systemd warns of a unit"
+
+expand() { # UNIT_FILE INSTANCE [ENVIRONMENT_FILE]: the file "words" gets the arguments
+    run python3 -B "$e2e/unit_command.py" "$@"
+    [ "$status" -ne 77 ] || skip "systemd's library is not installed"
+    [ "$status" -eq 0 ] || fail "$1: $(cat stderr)"
+    cp stdout words
+}
+
+run_words() {
+    eval "exec \"\$SHOAL\" $(jq -r @sh words)"
+}
+
+# Each recipe must give the words that a shell finds in its value, within the outer single quotes if it has them.
+grep -ho "[A-Z3]*_OPTIONS=[^\`|]*" "$cli"/manual/*.md "$units"/*.conf "$units"/*.service | grep -v '^RES_\|%I' | sed 's/" $//' >recipes
+[ "$(wc -l <recipes)" -ge 11 ] || fail "recipes are missing: $(cat recipes)"
+while read -r recipe; do
+    variable=${recipe%%=*}
+    command=$(echo "${variable%_OPTIONS}" | tr '[:upper:]' '[:lower:]')
+    case $command in
+    sync | mirror | backup) unit=$units/shoal-$command@.service ;;
+    agent) unit=$units/shoal-agent.service ;;
+    *) unit=shoal-$command.service && sed "s/@command@/$command/g; s/@variable@/$variable/; /@[a-z_]*@/d" "$units/gateway.service.in" >"$unit" ;;
+    esac
+    options=$(printf '%s' "${recipe#*=}" | sed "s/^'\(.*\)'\$/\1/")
+    printf '%s\n' "$recipe" >recipe.conf
+    expand "$unit" name recipe.conf
+    # shellcheck disable=SC2016 # jq expands it
+    meant=$(printf '%s' "$options" | xargs jq -nc '$ARGS.positional' --args --)
+    jq -e --argjson meant "$meant" '.[-($meant | length):] == $meant' words >/dev/null || fail "$recipe gives $(cat words)"
+done <recipes
+ok "all recipes keep their words"
+
+found 1 --arcs 1 --replicas 1
+mkdir bin Family "My Documents" "Ann's-files"
+printf '#!/bin/sh\nprintf "%%s|" "$@" >>"%s/notifications"\n' "$work" >bin/notify-send
+chmod +x bin/notify-send
+PATH=$work/bin:$PATH
+
+number=0
+for directory in "My Documents" "Ann's-files"; do
+    number=$((number + 1))
+    expect 0 "a first run" shoal 1 sync --two-way "$directory" "docs/$number/"
+    echo text >"$directory/a.conflict-laptop-0123abcd.txt"
+    expand "$units/shoal-sync@.service" "$(systemd-escape "$directory")"
+    background watcher run_words
+    wait_for 90 "the unit notifies of $directory" grep -qsF -- "-u|critical|Shoal|$directory needs attention: 1 file is in conflict" notifications
+    stop watcher
+done
+
+export SHOAL_DATA="$work/1"
+echo rent >Family/budget.csv
+echo 'SYNC_OPTIONS=Family docs/family/' >old.conf
+expand "$units/shoal-sync@.service" family old.conf
+background watcher run_words
+logs watcher '1 copied'
+stop watcher
+ok "a file for release 0.8.0 works"
+
+grep '^BACKUP_OPTIONS=.--keep' recipes | sed 's|/mnt/backup/||' >backup.conf
+expand "$units/shoal-backup@.service" name backup.conf
+(run_words) >backup.log 2>&1 || fail "the command of the backup fails"
+expect 0 "the backup has the synced file" "$SHOAL" restore --to restored swarm docs/family/budget.csv

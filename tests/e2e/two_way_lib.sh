@@ -34,3 +34,22 @@ holds() { # WHAT COMMAND...
     shift
     "$@" || fail "$folder: $what"
 }
+
+has_status() { # DIRECTORY CONDITION
+    "$SHOAL" sync --status --json "$1" >"$work/status.json" 2>"$work/status.log" && jq -e "$2" "$work/status.json" >/dev/null
+}
+
+shows() { # WHAT DIRECTORY CONDITION
+    has_status "$2" "$3" || fail "$1: $(cat "$work/status.json" "$work/status.log")"
+    ok "$1"
+}
+
+has_machines() { # CONDITION
+    shoal 1 sync --status --json >"$work/machines.json" && jq -e "$1" "$work/machines.json" >/dev/null
+}
+
+log_in_as() { # NAME [OPTION...]
+    local name="$1"
+    shift
+    shoal 1 invite --client --name "$name" --prefix "$folder" "$@" | "$SHOAL" login --as "$name" >/dev/null 2>&1 || fail "no login $name"
+}

@@ -74,5 +74,6 @@ bool recall_read(const char *directory, struct recalled_folder *out) {
         copy_row(&base, RECALLED_DATA, out->data, sizeof(out->data));
     }
     base_release(&base);
-    return out->folder[0] != '\0';
+    const char *slash = strrchr(out->folder, '/');
+    return slash && slash[1] == '\0';
 }

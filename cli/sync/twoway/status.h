@@ -6,6 +6,9 @@
 #include "cli/status/sync_summary.h"
 #include "cli/sync/twoway/two_way.h"
 
+/* status_show.c: prints the status of a sync that was opened for a dry run. */
+int status_show(struct two_way *sync);
+
 /* Records why a watcher must end: SYNC_LOGIN or SYNC_ERROR, with the last error of this thread. */
 void status_note_stop(struct two_way *sync, enum sync_problem kind, int exit_code);
 

@@ -1,0 +1,204 @@
+/* shoal sync --status DIRECTORY: the stored summary, and the differences between the directory and its base. It takes
+ * no lock, reads no content and needs no swarm. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/term/format.h"
+#include "cli/term/shell_text.h"
+#include "cli/tree/disk/secret_file.h"
+#include "cli/tree/list/scan.h"
+#include "cli/sync/twoway/status_internal.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/name_escape.h"
+
+struct directory_status {
+    struct two_way_pass *pass;
+    const struct tree_entries *local;
+    struct sync_summary summary;
+    uint64_t outgoing_files, outgoing_bytes, deletions;
+};
+
+/* ---- the directory ----------------------------------------------------------------------------------------------- */
+
+static bool is_synced_file(const struct directory_status *s, const struct tree_entry *entry) {
+    const bool is_file = !entry->is_directory && entry->state == ENTRY_PRESENT;
+    return is_file && filter_judge(&s->pass->up_options.filter, entry->path, false) == FILTER_TAKEN;
+}
+
+static bool is_conflict_copy(const struct directory_status *s, const struct tree_entry *entry) {
+    return is_synced_file(s, entry) && conflict_is_name(sys_base_name(entry->path));
+}
+
+static bool is_outgoing(const struct two_way *sync, const struct tree_entry *entry) {
+    const uint64_t stamp =
+        stamp_of_local(&sync->volume, entry->inode, entry->size, entry->metadata.mtime_ns, entry->ctime_ns);
+    struct agreed_row row;
+    if (rows_get(&sync->base, rows_key((struct row_path){entry->path, false}), entry->path, &row) &&
+        row.stamp[SIDE_LOCAL] == stamp) {
+        return false;
+    }
+    return !S_ISREG(entry->metadata.mode) || !secret_file_at(sync->root, entry->path, entry->size);
+}
+
+static void count_deletion(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
+    struct directory_status *s = ctx;
+    (void)key;
+    if (!path.is_directory && !row->is_held && row->mark == ROW_UNMARKED) {
+        s->deletions += !entries_find(s->local, path.path, false);
+    }
+}
+
+static void add_notice(void *ctx, const char *path, const char *new_path) {
+    sync_problems_add(ctx, path, new_path);
+}
+
+/* A user resolves conflicts and notices in the directory, so these do not wait for the next pass. */
+static void compare_with_base(struct directory_status *s) {
+    struct two_way *sync = s->pass->sync;
+    struct sync_problems *conflicts = &s->summary.problems[SYNC_CONFLICT], *renames = &s->summary.problems[SYNC_RENAME];
+    sync_problems_clear(conflicts);
+    sync_problems_clear(renames);
+    notice_each(sync, add_notice, renames);
+    for (size_t i = 0; i < s->local->count; i++) {
+        const struct tree_entry *entry = s->local->all[i];
+        if (is_conflict_copy(s, entry)) {
+            sync_problems_add(conflicts, entry->path, "");
+        }
+        if (is_synced_file(s, entry) && is_outgoing(sync, entry)) {
+            s->outgoing_files++;
+            s->outgoing_bytes += entry->size;
+        }
+    }
+    unseen_mark_hidden(&sync->base, s->local);
+    rows_each(&sync->base, BASE_AGREED, count_deletion, s);
+}
+
+static int list_directory(struct two_way_pass *pass) {
+    struct transfer *up = &pass->up;
+    pass->is_entered = true;
+    TRY(home_enter(pass->sync));
+    node_guard_init(&up->source_side.guard, up->options->args->dir);
+    scan_tree(&(const struct scan_params){.root = pass->sync->root,
+                                          .root_path = up->from,
+                                          .filter = &up->options->filter,
+                                          .guard = &up->source_side.guard,
+                                          .stored = &(const struct tree_entries){0},
+                                          .drops_acls = true,
+                                          .accepts_vanished = true,
+                                          .one_file_system = true,
+                                          .interrupt_fd = -1},
+              &pass->scope, &up->source);
+    const struct tree_entry *root = up->source.all[0];
+    return root->state == ENTRY_PRESENT ? CLI_DONE : transfer_error(up, up->from, "", transfer_state_text(root));
+}
+
+/* ---- text -------------------------------------------------------------------------------------------------------- */
+
+static void print_time(const char *label, uint64_t time_ms, const char *remark) {
+    char text[SYNC_TEXT_SIZE];
+    sync_describe_time(time_ms, text);
+    printf("%-14s%s%s\n", label, text, remark);
+}
+
+static void print_files(const char *label, uint64_t files, uint64_t bytes) {
+    char size[FORMAT_SIZE_MAX];
+    format_size(bytes, size);
+    printf("%-14s%" PRIu64 " file%s, %s", label, files, files == 1 ? "" : "s", size);
+}
+
+static void print_advice(enum sync_problem kind, const char *directory) {
+    if (kind == SYNC_LOGIN) {
+        puts("  Get a new ticket from the swarm's operator, and run 'shoal login'.");
+    } else if (kind == SYNC_HOLD) {
+        printf("  To copy them back: shoal sync --two-way --restore-held %s\n", SHELL_WORD(directory));
+        printf("  To delete them:    shoal sync --two-way --allow-empty %s\n", SHELL_WORD(directory));
+    } else if (kind == SYNC_SPACE) {
+        puts("  Free some space, or ignore a directory on this machine.");
+    } else if (kind == SYNC_CONFLICT) {
+        puts("  Each is one of two versions of a file. Keep the right one, and delete the other.");
+    } else if (kind == SYNC_RENAME) {
+        puts("  Copy your changes to the new name, and delete the old one.");
+    }
+}
+
+static void print_problems(enum sync_problem kind, const struct sync_problems *problems) {
+    char text[SYNC_TEXT_SIZE];
+    sync_problem_describe(kind, problems->count, text);
+    printf("\n%s:\n", text);
+    for (size_t i = 0; i < problems->example_count; i++) {
+        const struct sync_example *example = &problems->examples[i];
+        const bool has_both = example->path[0] != '\0' && example->detail[0] != '\0';
+        const char *separator = kind == SYNC_RENAME ? " is now " : ": ";
+        printf("    %s%s%s\n", example->path, has_both ? separator : "", example->detail);
+    }
+    if (problems->count > problems->example_count) {
+        printf("    and %" PRIu64 " more\n", problems->count - problems->example_count);
+    }
+}
+
+static void print_text(const struct directory_status *s) {
+    const struct sync_summary *summary = &s->summary;
+    const char *directory = s->pass->up.from, *folder = s->pass->up.to;
+    printf("%-14s", "folder");
+    format_name(stdout, folder, strlen(folder));
+    putchar('\n');
+    print_time("last sync", summary->last_sync_ms, summary->is_offline ? "; the swarm has been unreachable since" : "");
+    print_time("last success", summary->last_success_ms, "");
+    print_files("to store", s->outgoing_files, s->outgoing_bytes);
+    if (s->deletions > 0) {
+        printf("; %" PRIu64 " to remove", s->deletions);
+    }
+    putchar('\n');
+    print_files("to fetch", summary->incoming_files, summary->incoming_bytes);
+    putchar('\n');
+    for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
+        if (summary->problems[kind].count > 0) {
+            print_problems(kind, &summary->problems[kind]);
+            print_advice(kind, directory);
+        }
+    }
+}
+
+/* ---- JSON -------------------------------------------------------------------------------------------------------- */
+
+static void print_json(const struct directory_status *s) {
+    const struct sync_summary *summary = &s->summary;
+    struct json_writer json = json_begin_object(stdout);
+    char text[3 * PATH_MAX];
+    JSON_PUT(&json, json_text("folder", s->pass->up.to), json_bool("offline", summary->is_offline),
+             json_uint("pending_bytes", s->outgoing_bytes + summary->incoming_bytes),
+             json_uint("store_files", s->outgoing_files), json_uint("store_bytes", s->outgoing_bytes),
+             json_uint("remove_files", s->deletions));
+    sync_summary_put_json(&json, summary);
+    json_open_array(&json, "examples");
+    for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
+        for (size_t i = 0; i < summary->problems[kind].example_count; i++) {
+            const struct sync_example *example = &summary->problems[kind].examples[i];
+            JSON_PUT_OBJECT(&json, NULL, json_text("problem", sync_problem_name(kind)),
+                            json_text("path", example->path), json_text("detail", example->detail));
+        }
+    }
+    json_close(&json);
+    json_open_array(&json, "conflicts");
+    for (size_t i = 0; i < s->local->count; i++) {
+        if (is_conflict_copy(s, s->local->all[i]) && name_escape(s->local->all[i]->path, text, sizeof(text))) {
+            JSON_PUT(&json, json_text(NULL, text));
+        }
+    }
+    json_end(&json);
+}
+
+int status_show(struct two_way *sync) {
+    CHECK(sync->params.options->dry_run);
+    struct two_way_pass *pass = pass_new(sync, &(const struct tree_pass){.interrupt_fd = -1});
+    struct directory_status s = {.pass = pass, .local = &pass->up.source};
+    (void)status_read(sync->params.directory->root, &s.summary);
+    const int exit_code = list_directory(pass);
+    if (exit_code == CLI_DONE) {
+        compare_with_base(&s);
+        (sync->params.options->json ? print_json : print_text)(&s);
+    }
+    pass_free(pass);
+    return exit_code != CLI_DONE ? exit_code : cli_finish_output();
+}
