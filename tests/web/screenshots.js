@@ -61,6 +61,7 @@ const VIEWS = {
     queues: page => visit(page, 'coordination?view=queues'),
     failed: page => visit(page, 'coordination?view=queues&failed=resize'),
     services: page => visit(page, 'coordination?view=services'),
+    sync: page => visit(page, 'sync'),
     jobs: page => visit(page, 'jobs'),
     job: page => visit(page, 'jobs?job=thumbnails'),
     access: page => visit(page, 'access'),
@@ -134,6 +135,13 @@ async function addServices(swarm) {
     }
     for (const [address, check] of [['192.0.2.10:8080', 'true'], ['192.0.2.11:8080', 'exit 7']]) {
         swarm.spawn(address, ['service', 'register', 'shop', address, '--foreground', '--check', check]);
+    }
+    const laptops = [['annas-laptop', 0.05, {}], ['bens-laptop', 2, { hold: { count: 1500 }, conflict: { count: 1 } }],
+        ['kitchen', 300, {}]];
+    for (const [index, [machine, hours, problems]] of laptops.entries()) {
+        const time = Date.now() - hours * 3_600_000;
+        const summary = { format: 1, machine, directory: 'Family', last_sync_ms: time, problems };
+        await swarm.shoal(['kv', 'put', 'docs/family/.shoal-sync', `5f1c09e2a7b3d40${index}`, JSON.stringify(summary)]);
     }
     fs.writeFileSync(swarm.path('list'), 'IMG_0412\nIMG_0413\nbroken\n');
     await swarm.shoal(['run', '--detach', '--name', 'thumbnails', '--each', swarm.path('list'), '--', 'sh', '-c',

@@ -20,7 +20,7 @@ const SHORT_MARKUP = '<script>alert(1)<b>';
 const MARKUP = '<img src=x onerror=alert(1)><script>alert(2)</script>&amp;';
 const PAGES = ['overview', 'nodes', 'files', 'files?path=docs/', 'files?path=docs/&removed=1', 'coordination',
     'coordination?view=locks', 'coordination?view=queues', 'coordination?view=services', 'jobs', 'files?shares=1',
-    'coordination?space=app/settings', 'coordination?view=queues&failed=mail', 'jobs?job=nightly&pool=idle'];
+    'coordination?space=app/settings', 'coordination?view=queues&failed=mail', 'jobs?job=nightly&pool=idle', 'sync'];
 
 const NEEDS_AGENT = { skip: !CAN_RUN_AGENTS && 'an agent needs root' };
 
@@ -543,6 +543,13 @@ function markupTests() {
 }
 
 function coordinationTests() {
+    test('the machines of a sync show their problems, and their names stay text', async () => {
+        const summary = { format: 1, machine: MARKUP, directory: MARKUP, problems: { hold: { count: 5 } } };
+        await swarm.shoal(['kv', 'put', 'docs/.shoal-sync', SHORT_MARKUP, JSON.stringify(summary)]);
+        await visit(page, 'sync');
+        await row(page, MARKUP).locator('[data-title=State]', { hasText: '5 deletions are held back' }).waitFor();
+    });
+
     test('locks show holders and waiters, queues their depth, and services their check', async () => {
         swarm.spawn('holder', ['lock', 'nightly', '--', 'sleep', '600']);
         swarm.spawn('waiter', ['lock', 'nightly', '--', 'sleep', '600']);

@@ -100,6 +100,7 @@ def setUpModule():
     admin.ok("POST /api/s3-keys", name="secret-key")
     SAMPLES["DELETE /api/shares"]["id"] = admin.ok("POST /api/share", name="secret/file")["id"]
     shoal("kv", "put", "secret/space", "secret-key", "secret-value")
+    shoal("kv", "put", "secret/.shoal-sync", "secret-id", '{"format":1,"machine":"secret","problems":{"hold":{"count":2}}}')
     shoal("queue", "push", "secret/queue", "secret-value")
     shoal("job", "add", "--pool", "secret", "secret-job", "--", "true")
     background("service", "register", "--foreground", "secret/service", "127.0.0.1:1")
@@ -214,7 +215,7 @@ class Rights(Case):
                     self.expect(403, response, route)
                 elif route.startswith("GET /api/"):
                     self.assertNotIn(b"secret", self.expect(200, response, route).body, route)
-        for route in ("buckets", "spaces", "locks", "queues", "services"):
+        for route in ("buckets", "spaces", "locks", "queues", "services", "sync"):
             self.assertIn(b"secret", reader.send(f"GET /api/{route}").body, route)
         limited.ok("PUT /api/content", b"mine", name="own/file")
         self.assertEqual([b["name"] for b in limited.ok("GET /api/buckets")["buckets"]], ["own"])
@@ -1053,6 +1054,11 @@ class Coordination(Case):
         wait_for(lambda: [e["holds"] for e in reader.ok("GET /api/locks")["locks"][0]["entries"]] == [True, False])
         (service,) = reader.ok("GET /api/services")["services"]
         self.assertEqual(service["instances"], shoal_json("service", "ls", "secret/service"))
+
+    def test_machines_of_a_sync(self):
+        (machine,) = reader.ok("GET /api/sync")["machines"]
+        self.assertEqual([machine], shoal_json("sync", "--status"))
+        self.assertEqual(machine["state"], "2 deletions are held back")
 
     def test_jobs(self):
         self.assertIn("secret", reader.ok("GET /api/pools")["pools"])

@@ -66,6 +66,7 @@ enum web_need {
     X(GET, "/api/queues", READ, queues, "") \
     X(POST, "/api/queues/retry", WRITE, retry_value, "name key") \
     X(GET, "/api/services", READ, services, "") \
+    X(GET, "/api/sync", READ, sync, "") \
     X(GET, "/api/pools", READ, pools, "") \
     X(GET, "/api/jobs", READ, jobs, "pool?") \
     X(GET, "/api/job", READ, job, "name pool?") \

@@ -41,6 +41,9 @@ static void keep_space(struct web_request *r, const struct shoal_space *space) {
     if (!prefixes[kind] || strcmp(space->name, prefixes[kind]) == 0) {
         return;
     }
+    if (w->kind->takes && !w->kind->takes(space->name)) {
+        return;
+    }
     if (w->kind->skips_empty && space->keys == 0) {
         return;
     }

@@ -11,8 +11,9 @@ struct web_walked_space {
 };
 
 struct web_walk_kind {
-    const char *member;          /* the name of the response's array */
-    const char *const *prefixes; /* ends with NULL */
+    const char *member;              /* the name of the response's array */
+    const char *const *prefixes;     /* ends with NULL */
+    bool (*takes)(const char *name); /* or NULL for all */
     size_t limit;
     bool skips_empty;
     bool merges; /* spaces whose names differ only in the prefix are visited once */

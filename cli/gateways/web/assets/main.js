@@ -23,6 +23,7 @@ const PAGES = [
     { name: 'overview', title: 'Overview', allowed: seesSwarm, load: () => import('./overview/page.js') },
     { name: 'nodes', title: 'Nodes', allowed: seesSwarm, load: () => import('./nodes/page.js') },
     { name: 'files', title: 'Files', allowed: anyone, load: () => import('./files/page.js') },
+    { name: 'sync', title: 'Sync', allowed: isClient, load: () => import('./sync/page.js') },
     { name: 'coordination', title: 'Coordination', allowed: isClient, load: () => import('./coordination/page.js') },
     { name: 'jobs', title: 'Jobs', allowed: isClient, load: () => import('./jobs/page.js') },
     { name: 'access', title: 'Access', allowed: isAdmin, load: () => import('./access/page.js') },

@@ -164,6 +164,8 @@
 /**
  * @typedef {{name: string, access_key: string, created: string, created_by: string | null, create_buckets: boolean,
  *     rights: S3Right[]}} S3Key
+ * @typedef {{folder: string, id: string, machine: string, directory: string, readable: boolean, state: string,
+ *     last_sync: string | null, needs_attention: boolean}} SyncMachine
  */
 
 /**
@@ -187,6 +189,7 @@
  *     locks: {locks: {kind: string, name: string, entries: LockEntry[], more: boolean}[], more: boolean},
  *     queues: {queues: {name: string, waiting: number, taken: number, failed: number}[], more: boolean},
  *     services: {services: {name: string, instances: Instance[], more: boolean}[], more: boolean},
+ *     sync: {machines: SyncMachine[], more: boolean},
  *     pools: {pools: string[]},
  *     jobs: {jobs: Job[], agents: Agent[]},
  *     job: JobDetails,
