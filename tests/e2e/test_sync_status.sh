@@ -54,6 +54,10 @@ must sync --two-way a
 shows "a conflict" a '.problems.conflict == 1 and (.conflicts[0] | startswith("1.conflict-")) and (.offline | not)'
 rm a/1.conflict-*
 shows "ends with its file" a '.needs_attention | not'
+mkdir a/cache
+echo large >a/cache/file
+echo /cache >a/.shoal-sync/ignore
+shows "ignored files are not pending" a '.store_files == 0'
 rm a/[2-7]
 jq '.last_success_ms = 1000' a/.shoal-sync/status >earlier && cp earlier a/.shoal-sync/status
 expect 1 "a loss is held" "$SHOAL" sync --two-way a
@@ -72,6 +76,30 @@ expect 0 "nor have they any name of a file" [ -z "$(shoal 1 kv ls --json docs/fa
 expect 0 "the verdict stays" [ "$(status_json 1 .verdict)" = "$(status_json 2 .verdict)" ]
 expect 0 "the hold ends" "$SHOAL" sync --two-way --restore-held a
 holds "for the operator too" has_machines 'map(.problems.hold) | add == 0'
+
+# ---- a notice
+agree_on_names() {
+    for directory in a b a; do expect 0 "a run" "$SHOAL" sync --two-way "$directory" >/dev/null; done
+}
+rm a/1.conflict-*
+for gone in old new; do
+    echo "$gone is resolved" >a/old
+    agree_on_names
+    mv a/old a/new
+    must sync --two-way a
+    echo edit >>b/old
+    agree_on_names
+    shows "an edit of a renamed file needs attention" b '.examples == [{problem: "rename", path: "old", detail: "new"}]'
+    holds "also for the operator" has_machines 'any(.directory == "b" and .problems.rename == 1)'
+    mv "b/$gone" kept
+    shows "until the $gone path is gone" b '.needs_attention | not'
+    agree_on_names
+    mv kept "b/$gone"
+    shows "and it does not return" b '.needs_attention | not'
+    rm b/old b/new
+    agree_on_names
+done
+
 log_in_as reader --allow read
 expect 0 "a login that may only read still syncs" "$SHOAL" sync -s reader --two-way c "$folder"
 

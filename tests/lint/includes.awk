@@ -116,7 +116,6 @@ BEGIN {
     except("tests/sync/two_way/world.c", "cli/sync/watch/internal.h cli/sync/twoway/status_internal.h")
     except("tests/sync/two_way/episodes.c", "cli/sync/twoway/internal.h")
     except("tests/fuzz/fuzz_sync_summary.c", "cli/status/sync_summary.h cli/term/format.h")
-    except("tests/sync/two_way/world.c", "cli/sync/watch/internal.h cli/sync/twoway/internal.h")
     except("simnet/disasters/mirror.c", "cli/tree/plan/past.h")
     except("simnet/disasters/copiers.c", "cli/backup/retention.h")
     except("cli/main.c", "node/datadir/descriptors.h")

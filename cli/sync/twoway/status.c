@@ -388,9 +388,9 @@ void status_end_pass(const struct two_way_pass *pass, int exit_code) {
         unlock(status);
         return;
     }
-    if (exit_code != CLI_DONE) {
+    if (exit_code != CLI_DONE && !pass->is_background) { /* Otherwise the next pass finds the error again. */
         note_error(status, SYNC_ERROR, exit_code);
-    } else if (status->has_all_troubles) {
+    } else if (exit_code == CLI_DONE && status->has_all_troubles) {
         note_comparison(pass);
     }
     announce(pass->sync);

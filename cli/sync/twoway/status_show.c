@@ -78,6 +78,8 @@ static int list_directory(struct two_way_pass *pass) {
     struct transfer *up = &pass->up;
     pass->is_entered = true;
     TRY(home_enter(pass->sync));
+    TRY(ignore_refresh(pass));
+    (void)ignore_adopt(pass);
     node_guard_init(&up->source_side.guard, up->options->args->dir);
     scan_tree(&(const struct scan_params){.root = pass->sync->root,
                                           .root_path = up->from,
