@@ -1,6 +1,8 @@
 #!/bin/sh
 # The soak test of `sync --two-way` (tests/soak/two_way.py), for SOAK_SECONDS, with SOAK_RATE changes a second, and SEED.
-# With SHOAL_ZIP and WINDOWS_BUILD, as for the scripts in tests/windows, one watcher runs under Wine.
+# One watcher is of release 0.8.0. With SHOAL_ZIP and WINDOWS_BUILD, as for the scripts in tests/windows, one runs under Wine.
+old=${TOOLS:-$(dirname "$SHOAL")}/shoal-41c013be
+sh "$(dirname "$0")/build_release.sh" 41c013be "$old" || exit
 # shellcheck shell=dash source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/mounts_lib.sh
@@ -14,7 +16,7 @@ at_end() {
 
 (command -v vim && command -v nano) >/dev/null || skip 'it needs vim and nano'
 mount_exfat "$work/stick" || skip 'exfat-fuse cannot be mounted'
-set -- --seconds "${SOAK_SECONDS:-60}" --rate "${SOAK_RATE:-3}" --seed "$seed"
+set -- --seconds "${SOAK_SECONDS:-60}" --rate "${SOAK_RATE:-3}" --seed "$seed" --old "$old"
 if [ -n "${SHOAL_ZIP:-}" ]; then
     cmake -E tar xf "$SHOAL_ZIP" || fail 'cannot unpack the zip'
     cp "$WINDOWS_BUILD/ucrtbase.dll" shoal-*/ || fail "Microsoft's C runtime is missing"

@@ -1,4 +1,4 @@
-"""The soak test of `sync --two-way`: three users change three directories, while watchers and nodes are killed."""
+"""The soak test of `sync --two-way`: each user changes a directory, while watchers and nodes are killed."""
 
 import argparse
 import contextlib
@@ -80,6 +80,8 @@ class Soak:
             Machine("exfat", options.exfat / "files", work, [options.program]),
             Machine("third", work / "third.files", work, *third),
         ]
+        if options.old:
+            self.machines.append(Machine("old", work / "old.files", work, [options.old]))
         self.users = [User(machine, self.ledger, self.random) for machine in self.machines]
         self.restart_s = {}  # for each killed machine or number of a node
         self.kills = Counter()
@@ -195,9 +197,10 @@ class Soak:
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program")
-    parser.add_argument("work", type=Path, help="a directory for the nodes, the logs and two of the synced directories")
+    parser.add_argument("work", type=Path, help="a directory for the nodes, the logs and most of the synced directories")
     parser.add_argument("exfat", type=Path, help="an empty disk with exFAT")
     parser.add_argument("--exe", help="run the third watcher with this shoal.exe under Wine")
+    parser.add_argument("--old", help="run a fourth watcher with this earlier release")
     parser.add_argument("--seconds", type=int, default=60)
     parser.add_argument("--rate", type=float, default=3, help="changes per second")
     parser.add_argument("--seed", type=int, default=1)
