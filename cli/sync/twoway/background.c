@@ -8,7 +8,8 @@
 #define LIGHT_BYTES ((uint64_t)8 << 20) /* The last thread takes no more, so that it is soon free for a document. */
 #define LIGHT_FILES 256
 #define RETRY_MIN_MS 2000
-#define RETRY_MAX_MS 600000
+#define LIGHT_RETRY_MAX_MS 8000
+#define HEAVY_RETRY_MAX_MS 600000
 
 #define EACH_SLOT(slot, sync)                                          \
     for (struct two_way_pass *const *slot = (sync)->background.passes; \
@@ -61,11 +62,16 @@ void background_list_sizes(const struct two_way *sync, struct key_set *out) {
     }
 }
 
+static void forget_failures(struct failed_files *failed) {
+    key_set_clear(&failed->all);
+    key_set_clear(&failed->unfitting);
+}
+
 void background_release(struct background *background) {
     entries_release(&background->queue);
     key_set_clear(&background->queued_sizes);
-    key_set_clear(&background->failed);
-    key_set_clear(&background->unfitting);
+    forget_failures(&background->light);
+    forget_failures(&background->heavy);
 }
 
 /* ---- the queue --------------------------------------------------------------------------------------------------- */
@@ -85,29 +91,46 @@ void background_release_queue(const struct two_way_pass *pass) {
 
 /* ---- failures ---------------------------------------------------------------------------------------------------- */
 
+static struct failed_files *failures_like(struct background *background, const struct merge_item *item) {
+    return merge_larger_size(item) < LIGHT_BYTES ? &background->light : &background->heavy;
+}
+
 /* A file that has failed is not read again until it changes, or the backoff has passed. */
 static void note_failure(struct background *background, const struct merge_item *item) {
-    if (background->failed.count == 0) {
-        background->backoff_ms = backoff_next_ms(background->backoff_ms, RETRY_MIN_MS, RETRY_MAX_MS);
-        background->retry_ms = sys_boot_ms() + background->backoff_ms;
+    struct failed_files *failed = failures_like(background, item);
+    if (failed->all.count == 0) {
+        const uint64_t max_ms = failed == &background->light ? LIGHT_RETRY_MAX_MS : HEAVY_RETRY_MAX_MS;
+        failed->backoff_ms = backoff_next_ms(failed->backoff_ms, RETRY_MIN_MS, max_ms);
+        failed->retry_ms = sys_boot_ms() + failed->backoff_ms;
     }
-    key_set_add(&background->failed, item_fingerprint(item));
+    key_set_add(&failed->all, item_fingerprint(item));
     if (item->lacks_space) {
-        key_set_add(&background->unfitting, item_fingerprint(item));
+        key_set_add(&failed->unfitting, item_fingerprint(item));
+    }
+}
+
+static void end_backoff(struct failed_files *failed) {
+    if (failed->all.count == 0) {
+        failed->backoff_ms = 0;
+    }
+}
+
+static void expire_failures(struct failed_files *failed) {
+    if (sys_boot_ms() >= failed->retry_ms) {
+        forget_failures(failed);
     }
 }
 
 /* This precedes the deletions, because a file that is still to be tried delays all of its size. */
 void background_delay_failed(const struct two_way_pass *pass) {
     struct background *background = &pass->sync->background;
-    if (sys_boot_ms() >= background->retry_ms) {
-        key_set_clear(&background->failed);
-        key_set_clear(&background->unfitting);
-    }
+    expire_failures(&background->light);
+    expire_failures(&background->heavy);
     EACH_ITEM(item, pass) {
-        if (is_bulk(item) && key_set_has(&background->unfitting, item_fingerprint(item))) {
+        struct failed_files *failed = failures_like(background, item);
+        if (is_bulk(item) && key_set_has(&failed->unfitting, item_fingerprint(item))) {
             item_lacks_space(item, 0); /* Its own pass has reported it. */
-        } else if (is_bulk(item) && key_set_has(&background->failed, item_fingerprint(item))) {
+        } else if (is_bulk(item) && key_set_has(&failed->all, item_fingerprint(item))) {
             item->state = ITEM_FAILED;
         }
     }
@@ -126,7 +149,8 @@ static void return_paths(struct two_way_pass *pass) {
         }
         pass->hooks.again(pass->hooks.ctx, item_entry(item)->path);
     }
-    background->backoff_ms = background->failed.count > 0 ? background->backoff_ms : 0;
+    end_backoff(&background->light);
+    end_backoff(&background->heavy);
     background_release_queue(pass);
 }
 

@@ -32,14 +32,18 @@ struct ignore_state {
     uint64_t stored_stamp, polled_stamp;
 };
 
+struct failed_files {
+    struct key_set all;       /* the fingerprints of their items */
+    struct key_set unfitting; /* those of them that lack space */
+    uint64_t retry_ms, backoff_ms;
+};
+
 /* Of a watcher. A path is claimed while a pass has it, and queued while it waits for one of them. */
 struct background {
     struct two_way_pass *passes[BACKGROUND_PASSES_MAX];
     struct tree_entries queue;
-    struct key_set queued_sizes;   /* of the files to be copied, until a later pass has seen them */
-    struct key_set failed;         /* the fingerprints of items */
-    struct key_set unfitting;      /* those of them that lack space */
-    uint64_t retry_ms, backoff_ms; /* of those */
+    struct key_set queued_sizes; /* of the files to be copied, until a later pass has seen them */
+    struct failed_files light, heavy;
 };
 
 /* Only the holder of `mutex` uses the rest. A pass in the background releases it while it reads and copies. */
