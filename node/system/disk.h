@@ -8,6 +8,11 @@
 
 /* Writes all changes in the file system of `fd`. See also sys_syncfs_reports_errors(). */
 bool sys_sync_file_system(int fd);
+/* Whether many files and directories can share one flush of the drive, in place of an fsync(2) for each. Each of them
+ * then joins, and is durable after the end. The descriptor for the end must be older than their writes. */
+bool sys_can_share_sync(int directory);
+bool sys_join_shared_sync(int fd);
+bool sys_end_shared_sync(int directory);
 /* Starts to write a range, so that a later sync has less to do. It is only advice. */
 void sys_start_writeback(int fd, off_t offset, off_t size);
 /* Switches the page cache off or on for a descriptor. Direct transfers must be aligned to blocks. */

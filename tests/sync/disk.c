@@ -8,11 +8,14 @@
 
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "crypto/prefix.h"
 #include "tests/sync/disk_internal.h"
 
 static struct disk disks[MODEL_DISKS];
 struct disk *disk = disks;
-bool disk_is_full, disk_refuses_state;
+bool disk_is_full, disk_refuses_state, disk_refuses_locks;
+enum shared_sync disk_shared_sync;
+uint64_t disk_flushes;
 
 /* ---- the tree ---------------------------------------------------------------------------------------------------- */
 
@@ -118,6 +121,10 @@ bool is_durable(const struct inode *n) {
 
 bool is_base(const struct inode *n) {
     return strstr(n->name, "base") && !strstr(n->name, ".new");
+}
+
+bool is_part(const struct inode *n) {
+    return starts_with(n->name, ".part-");
 }
 
 bool permits(const struct inode *n, uint32_t bits) {
@@ -336,6 +343,8 @@ void disk_reset(struct disk_shape new_shape) {
     disk->limit = LIMIT_NONE;
     disk->hidden = NULL;
     disk_is_full = disk_refuses_state = false;
+    disk_refuses_locks = model_seed % 23 == 0;
+    disk_shared_sync = model_seed % 5 == 0 ? SHARED_SYNC_IGNORED : SHARED_SYNC_WORKS;
     struct inode *top = new_inode(&(const struct inode){.device = SYSTEM_DISK}, S_IFDIR | 0755);
     struct inode *root = mount_disk(mount_disk(top, "data", DATA_DISK), "tree", DATA_DISK);
     if (disk->shape.has_mount) {
@@ -344,8 +353,22 @@ void disk_reset(struct disk_shape new_shape) {
     flush_names();
 }
 
+/* The system has written a part of a download by itself. Its size may be ahead of its blocks. */
+static void write_back_some(struct inode *n) {
+    copy_bytes(&n->durable, &n->bytes);
+    n->durable.size = one_in(2) ? n->bytes.size : model_draw(n->bytes.size + 1);
+    if (n->durable.size > 0 && one_in(2)) {
+        const size_t at = model_draw(n->durable.size);
+        memset(n->durable.bytes + at, 0, MIN(n->durable.size - at, BLOCK_SIZE));
+    }
+}
+
 void disk_cut_power(void) {
     for (struct inode *n = disk->nodes; n < disk->nodes + disk->node_count; n++) {
+        if (is_part(n) && !is_durable(n)) {
+            write_back_some(n);
+        }
+        n->has_joined = false;
         const size_t head = MIN(SECTOR_HEAD, MIN(n->bytes.size, n->durable.size));
         if (head > 0 && (!disk->shape.delays_names || head == SECTOR_HEAD) && model_draw(2)) {
             memcpy(n->durable.bytes, n->bytes.bytes, head);

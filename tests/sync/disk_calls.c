@@ -213,11 +213,12 @@ REPLACE(int, posix_fallocate, int fd, off_t offset, off_t size) {
 
 REPLACE(int, ftruncate, int fd, off_t size) {
     struct inode *n = file_of(fd)->node;
-    CHECK(n->bytes.size == 0 && (uint64_t)size <= n->allocated);
+    CHECK((uint64_t)size <= size_of(n));
     if (!begin(n, CALL_PLAIN)) {
         return fail(EIO);
     }
-    n->allocated = (uint64_t)size;
+    n->allocated = MIN(n->allocated, (uint64_t)size);
+    n->bytes.size = MIN(n->bytes.size, (size_t)size);
     return 0;
 }
 
@@ -271,7 +272,39 @@ REPLACE(int, fsync, int fd) {
         flush_names();
     }
     copy_bytes(&n->durable, &n->bytes);
+    disk_flushes++;
     return 0;
+}
+
+REPLACE(bool, sys_can_share_sync, int directory) {
+    return disk_shared_sync != SHARED_SYNC_IGNORED;
+}
+
+REPLACE(bool, sys_join_shared_sync, int fd) {
+    if (!begin(file_of(fd)->node, CALL_PLAIN)) {
+        return fail(EIO) == 0;
+    }
+    file_of(fd)->node->has_joined = true;
+    return true;
+}
+
+/* As on macOS, it covers only the files that have joined it. */
+REPLACE(bool, sys_end_shared_sync, int directory) {
+    if (!begin(file_of(directory)->node, CALL_PLAIN) || disk_shared_sync == SHARED_SYNC_FAILS) {
+        return fail(EIO) == 0;
+    }
+    for (struct inode *n = disk->nodes; n < disk->nodes + disk->node_count; n++) {
+        if (!n->has_joined || disk_shared_sync == SHARED_SYNC_IGNORED) {
+            continue;
+        }
+        if (S_ISDIR(n->mode)) {
+            flush_names();
+        }
+        copy_bytes(&n->durable, &n->bytes);
+        n->has_joined = false;
+    }
+    disk_flushes++;
+    return true;
 }
 
 REPLACE(bool, sys_sync_file_system, int fd) {
@@ -320,6 +353,11 @@ REPLACE(int, unlinkat, int fd, const char *path, int flags) {
     const int error = refusal_to_remove(&p, flags & AT_REMOVEDIR);
     if (error) {
         return fail(error);
+    }
+    for (const struct open_file *f = disk->fds; is_part(p.node) && f < disk->fds + FDS_MAX; f++) {
+        if (f->node == p.node) {
+            model_fail("a running download is removed");
+        }
     }
     destroy(p.node, NULL);
     return 0;
@@ -399,6 +437,11 @@ REPLACE(bool, sys_rename, int from_fd, const char *from_path, int to_fd, const c
     touch(attach(to.directory, to.name, from.node), false);
     report_write(from.node);
     return true;
+}
+
+bool disk_has_bytes(int directory, const char *name, const uint8_t *bytes, size_t size) {
+    const struct inode *n = walk(file_of(directory)->node, name, false).node;
+    return !n || (n->bytes.size == size && (size == 0 || memcmp(n->bytes.bytes, bytes, size) == 0));
 }
 
 REPLACE(bool, sys_read_birth, int fd, const char *path, struct sys_birth *out) {
@@ -603,7 +646,7 @@ REPLACE(struct sys_volume, sys_volume_of, int fd, dev_t device) {
 
 /* clang-format off */
 REPLACE(uid_t, geteuid, void) { return disk->shape.user; }
-REPLACE(int, flock, int fd, int operation) { return 0; }
+REPLACE(int, flock, int fd, int operation) { return disk_refuses_locks ? fail(ENOLCK) : 0; }
 REPLACE(bool, sys_ignores_case, int fd) { return false; }
 REPLACE(bool, sys_syncfs_reports_errors, void) { return true; }
 REPLACE(enum file_writer, sys_find_writer, int fd) { return WRITER_NONE; }

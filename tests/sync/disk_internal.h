@@ -33,6 +33,7 @@ struct inode {
     char durable_name[MODEL_PATH_SIZE];
     bool has_acl;
     struct model_group_entries acl;
+    bool has_joined;    /* a shared flush */
     uint64_t allocated; /* bytes that posix_fallocate has added */
 };
 
@@ -72,6 +73,7 @@ void flush_names(void);
 void copy_bytes(struct buf *to, const struct buf *from);
 bool is_durable(const struct inode *n);
 bool is_base(const struct inode *n);
+bool is_part(const struct inode *n);
 bool permits(const struct inode *n, uint32_t bits);
 struct place walk(struct inode *at, const char *path, bool checks);
 bool describe(const struct inode *n, struct model_file *out);

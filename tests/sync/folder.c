@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
+#include "cli/lib/shoal_storage.h"
 #include "cli/bucket/keys.h"
 #include "cli/bucket/sse.h"
 #include "cli/term/connect.h"
@@ -13,10 +14,14 @@
 #include "cli/tree/disk/digest_file.h"
 #include "cli/tree/copy/folder.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "node/base/chunk_header.h"
 #include "node/base/time_units.h"
 #include "tests/sync/model.h"
 
 #define RECORD_MAX 64
+#define VERSIONS_MAX 65536
 #define CONTENT_BYTES_MAX (64 << 20) /* of one seed */
 
 struct object {
@@ -38,6 +43,10 @@ struct shoal_op {
     int status;
     struct object *objects;
     size_t count, taken;
+    size_t end, had;      /* of a get; the bytes that its caller has passed to it */
+    bool has_wrong_start; /* those differ from the file */
+    size_t breaks_at;
+    struct shoal_chunk chunk;
     struct shoal_change_options put_options;
     struct shoal_file file;
     struct shoal_loss loss;
@@ -46,8 +55,10 @@ struct shoal_op {
     struct shoal_changed_page changes;
 };
 
-bool folder_is_full, folder_is_unreachable;
-uint64_t folder_bytes_read;
+bool folder_is_full, folder_is_unreachable, folder_breaks_next_get;
+uint64_t folder_bytes_read, folder_resumed_gets;
+enum file_kind folder_files;
+static const uint8_t *versions[VERSIONS_MAX];
 static uint8_t contents[CONTENT_BYTES_MAX];
 static size_t contents_size;
 static struct bucket now, snapshot;
@@ -76,6 +87,8 @@ static struct object *store(struct object o) {
     CHECK(now.count < MODEL_FILES_MAX);
     place = place ? place : &now.objects[now.count++];
     o.version = ++last_number;
+    CHECK(o.version < VERSIONS_MAX);
+    versions[o.version] = o.bytes;
     o.stored_ms = model_now_ns / NS_PER_MS;
     digest_bytes(o.bytes, o.size, &o.digest);
     *place = o;
@@ -141,6 +154,8 @@ static bool has_version(const struct object *o, const struct shoal_version *vers
 static const struct shoal_file *file_of(struct shoal_op *op, const struct object *o) {
     op->file = (struct shoal_file){
         .name = o->name, .size = o->size, .modified_ms = o->stored_ms, .attributes = attributes_of(o)};
+    op->file.composed = folder_files == FILES_COMPOSED || folder_files == FILES_UNVERIFIABLE;
+    op->file.is_sealed = folder_files == FILES_ENCRYPTED;
     put_u64(op->file.version.bytes, o->version);
     memcpy(op->file.digest.bytes, o->digest.bytes, sizeof(o->digest.bytes));
     return &op->file;
@@ -149,6 +164,7 @@ static const struct shoal_file *file_of(struct shoal_op *op, const struct object
 REPLACE(struct shoal_op *, shoal_list, struct shoal *s, const char *prefix, const struct shoal_list_options *options) {
     struct shoal_op *op = respond(begin(), now.objects, MODEL_FILES_MAX);
     op->count = 0;
+    folder_breaks_next_get = false;
     for (size_t i = 0; op->status == 0 && i < now.count; i++) {
         if (strncmp(now.objects[i].name, prefix, strlen(prefix)) == 0) {
             op->objects[op->count++] = now.objects[i];
@@ -174,7 +190,51 @@ REPLACE(struct shoal_op *, shoal_stat, struct shoal *s, const char *name, const 
 }
 
 REPLACE(struct shoal_op *, shoal_get, struct shoal *s, const char *name, const struct shoal_get_options *options) {
-    return __wrap_shoal_stat(s, name, &options->version);
+    const bool breaks = folder_breaks_next_get;
+    folder_breaks_next_get = false;
+    struct shoal_op *op = __wrap_shoal_stat(s, name, &options->version);
+    if (op->status == 0) {
+        op->taken = options->offset;
+        op->end = options->length > 0 ? options->offset + options->length : op->objects->size;
+        op->had = options->resume ? 0 : options->offset;
+        CHECK(op->taken <= op->end && op->end <= op->objects->size);
+        folder_resumed_gets += options->offset > 0;
+        op->breaks_at = breaks ? (op->taken + op->end) / 2 : SIZE_MAX;
+    }
+    return op;
+}
+
+REPLACE(int, shoal_get_have, struct shoal_op *op, const void *bytes, size_t size) {
+    CHECK(op->had + size <= op->taken);
+    op->has_wrong_start |= memcmp(bytes, op->objects->bytes + op->had, size) != 0 && !op->file.composed;
+    op->had += size;
+    return 0;
+}
+
+REPLACE(struct shoal_op *, shoal_chunk_list, struct shoal *s, const char *name, const struct shoal_version *version,
+        uint64_t offset) {
+    CHECK(folder_files != FILES_ENCRYPTED);
+    struct shoal_op *op = __wrap_shoal_stat(s, name, version);
+    op->status = folder_files == FILES_UNVERIFIABLE ? SHOAL_ERR_NOT_FOUND : op->status;
+    op->taken = offset;
+    return op;
+}
+
+REPLACE(int, shoal_chunk_next, struct shoal_op *op, const struct shoal_chunk **ret_chunk) {
+    uint8_t stored[CHUNK_HEADER_SIZE + MODEL_CHUNK_SIZE];
+    struct digest digest;
+    if (op->status || op->taken == op->objects->size) {
+        return op->status ? op->status : SHOAL_DONE;
+    }
+    const size_t full_size = MIN((op->objects->size + 1) / 2, MODEL_CHUNK_SIZE);
+    op->chunk = (struct shoal_chunk){.offset = op->taken, .size = MIN(op->objects->size - op->taken, full_size)};
+    chunk_header_encode(stored, 0, op->chunk.size);
+    memcpy(stored + CHUNK_HEADER_SIZE, op->objects->bytes + op->taken, op->chunk.size);
+    digest_of(stored, CHUNK_HEADER_SIZE + op->chunk.size, &digest);
+    memcpy(op->chunk.digest.bytes, digest.bytes, sizeof(digest.bytes));
+    op->taken += op->chunk.size;
+    *ret_chunk = &op->chunk;
+    return 0;
 }
 
 REPLACE(int, shoal_file_info, struct shoal_op *op, const struct shoal_file **ret_file) {
@@ -184,12 +244,17 @@ REPLACE(int, shoal_file_info, struct shoal_op *op, const struct shoal_file **ret
 
 REPLACE(int, shoal_read, struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
     op->status = op->status ? op->status : begin();
-    if (op->status || op->taken == op->objects->size) {
-        return op->status ? op->status : SHOAL_DONE;
+    TRY(op->status);
+    CHECK(op->had == op->taken);
+    if (op->taken == op->end) {
+        return op->has_wrong_start ? SHOAL_ERR_CORRUPT : SHOAL_DONE;
+    }
+    if (op->taken == op->breaks_at) {
+        return op->status = SHOAL_ERR_UNAVAILABLE;
     }
     *ret_bytes = op->objects->bytes + op->taken;
-    *ret_size = 1 + model_draw(op->objects->size - op->taken);
-    op->taken += *ret_size;
+    *ret_size = 1 + model_draw(MIN(op->end, op->breaks_at) - op->taken);
+    op->had = op->taken += *ret_size;
     folder_bytes_read += strstr(op->objects->name, TWO_WAY_HOME) ? 0 : *ret_size; /* of the files of users */
     return 0;
 }
@@ -422,7 +487,13 @@ void folder_reset(void) {
     accepted_ms = 0;
     era = 1;
     swarm = 7;
-    folder_is_full = folder_is_unreachable = false;
+    folder_is_full = folder_is_unreachable = folder_breaks_next_get = false;
+    folder_files = model_seed % 7 < FILE_KINDS ? (enum file_kind)(model_seed % 7) : FILES_PLAIN;
+}
+
+const uint8_t *folder_bytes_of(uint64_t version) {
+    CHECK(version <= last_number);
+    return versions[version];
 }
 
 void folder_take_snapshot(void) {

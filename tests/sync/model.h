@@ -20,7 +20,9 @@
 #define MODEL_PATH_SIZE 112
 #define MODEL_FILES_MAX 256
 #define MODEL_DISKS 3
-#define MODEL_SIZE_MAX 32768 /* of a file of a user */
+#define MODEL_SIZE_MAX 32768  /* of a file of a user */
+#define MODEL_CHUNK_SIZE 4096 /* A file of less than two has two chunks. */
+#define MODEL_PART "/swap/.part-"
 #define MODEL_USER 1000
 #define MODEL_SHARED_GROUP 3000 /* The user is a member, but its own group has its number. */
 #define MODEL_FOREIGN_GROUP 4000
@@ -62,7 +64,7 @@ extern const struct model_side disk_side, folder_side;
 
 /* ---- surroundings.c ---- */
 
-extern uint64_t model_now_ns;
+extern uint64_t model_now_ns, model_seed;
 int model_begin(const char *name); /* Returns the descriptor for the result. */
 void model_begin_seed(uint64_t number);
 uint64_t model_draw(uint64_t count);
@@ -111,6 +113,10 @@ struct disk_shape {
     uint32_t user;
 };
 extern bool disk_is_full, disk_refuses_state;
+/* Of all disks. disk_reset chooses them from the seed. */
+extern enum shared_sync { SHARED_SYNC_WORKS, SHARED_SYNC_IGNORED, SHARED_SYNC_FAILS } disk_shared_sync;
+extern bool disk_refuses_locks;
+extern uint64_t disk_flushes;
 void disk_select(size_t index); /* All other functions concern that machine. */
 void disk_reset(struct disk_shape shape);
 void disk_cut_power(void);
@@ -130,13 +136,19 @@ uint64_t disk_bytes_left(void);
 enum disk_hiding { HIDING_NONE, HIDING_DENIED, HIDING_BROKEN, HIDING_MOUNT, HIDING_SOCKET, HIDINGS };
 void disk_hide(const char *path, enum disk_hiding hiding);
 bool disk_is_hidden(const char *path);
+/* Whether a file has this content, or is missing. */
+bool disk_has_bytes(int directory, const char *name, const uint8_t *bytes, size_t size);
 size_t disk_count_trashed(uint64_t content); /* 0 stands for any */
 
 /* ---- folder.c ---- */
 
 extern bool folder_is_full, folder_is_unreachable;
-extern uint64_t folder_bytes_read;
-void folder_reset(void);
+extern bool folder_breaks_next_get; /* after half of its bytes, unless a listing comes first */
+extern uint64_t folder_bytes_read, folder_resumed_gets;
+/* How a get can verify the start of a file: by its chunks, by its digest, by both, or not at all. */
+extern enum file_kind { FILES_PLAIN, FILES_COMPOSED, FILES_ENCRYPTED, FILES_UNVERIFIABLE, FILE_KINDS } folder_files;
+void folder_reset(void);                          /* It chooses that kind from the seed. */
+const uint8_t *folder_bytes_of(uint64_t version); /* even if that is gone */
 void folder_take_snapshot(void);
 /* Returns to the snapshot. Only a bookmark reveals that, unless it is recorded. */
 void folder_roll_back(bool is_recorded);

@@ -21,11 +21,10 @@
 #define THREADS_MAX 1024
 #define SIZE_BITS 16
 
-uint64_t model_now_ns;
+uint64_t model_now_ns, model_seed;
 static const char *program;
 static bool traces;
 static int report_fd;
-static uint64_t seed;
 static struct prng prng;
 
 int model_begin(const char *name) {
@@ -39,9 +38,9 @@ int model_begin(const char *name) {
 }
 
 void model_begin_seed(uint64_t number) {
-    seed = number;
+    model_seed = number;
     model_now_ns = START_NS;
-    prng_init(&prng, seed, PRNG_SCENARIO, 0);
+    prng_init(&prng, model_seed, PRNG_SCENARIO, 0);
 }
 
 uint64_t model_draw(uint64_t count) {
@@ -56,9 +55,9 @@ void model_fail(const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     (void)fflush(NULL);
-    (void)dprintf(report_fd, "seed %" PRIu64 ": ", seed);
+    (void)dprintf(report_fd, "seed %" PRIu64 ": ", model_seed);
     (void)vdprintf(report_fd, format, arguments);
-    (void)dprintf(report_fd, "; see: TRACE=1 %s %" PRIu64 " 1\n", program, seed);
+    (void)dprintf(report_fd, "; see: TRACE=1 %s %" PRIu64 " 1\n", program, model_seed);
     va_end(arguments);
     _exit(1);
 }

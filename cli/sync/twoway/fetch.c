@@ -1,15 +1,21 @@
-/* Downloads the listed version of a file into a slot, where it is complete and durable. local.c then installs it. */
+/* Downloads the listed version of a file into a slot, where it is complete and durable. local.c then installs it.
+ *
+ *   a file in its directory ──────────────────────────────────────────flush──▶ slot
+ *                    ├──if it is large──▶ part, which a later pass resumes──flush──▶ slot
+ *                    └──if it is one of many──▶ part ────────a flush for all──▶ slot */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/term/interrupt.h"
 #include "cli/tree/disk/digest_file.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/tree/disk/metadata_io.h"
 #include "cli/tree/disk/replace.h"
-#include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/flush_internal.h"
+#include "cli/sync/twoway/parts_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -19,6 +25,7 @@
 
 #define SPACE_CHECK_BYTES ((uint64_t)1 << 20)
 #define HOLE_SIZE ((size_t)4096)
+#define GROUP_BYTES ((uint64_t)32 << 20) /* of the files that share a flush, all of which a kill loses */
 
 struct file_fetch {
     struct two_way_pass *pass;
@@ -31,6 +38,8 @@ struct file_fetch {
     struct temp_file temp; /* fd -1: the content is the target of a link, and goes into the worker's block */
     struct shoal_hasher *hasher;
     uint64_t size;
+    bool is_resumable;
+    uint64_t kept_bytes;  /* of its part, which this attempt has not downloaded */
     int space_error;      /* The rest of a sparse file is only measured. */
     uint64_t trash_bytes; /* at that error */
 };
@@ -80,6 +89,14 @@ static int write_or_measure(struct file_fetch *f, const uint8_t *bytes, size_t s
     return f->item->missing_bytes > f->trash_bytes ? f->space_error : 0;
 }
 
+static int count_bytes(void *ctx, const uint8_t *bytes, size_t size) {
+    struct file_fetch *f = ctx;
+    shoal_hasher_add(f->hasher, bytes, size);
+    progress_add(&f->pass->down.progress, size);
+    f->size += size;
+    return CLI_DONE;
+}
+
 static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_fetch *f = ctx;
     if (size > f->stored->size - f->size) {
@@ -89,37 +106,89 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     if (error != 0) {
         return item_fail(f->item, error);
     }
-    shoal_hasher_add(f->hasher, bytes, size);
-    progress_add(&f->pass->down.progress, size);
-    f->size += size;
+    return count_bytes(f, bytes, size);
+}
+
+/* The download continues behind the bytes that are counted. */
+static int cut_part(struct file_fetch *f) {
+    if (interrupt_came(f->pass->down.interrupt_fd)) {
+        return CLI_FAILED; /* The rest of the part has not been examined. */
+    }
+    f->kept_bytes = f->size;
+    if (ftruncate(f->temp.fd, (off_t)f->size) != 0 || lseek(f->temp.fd, (off_t)f->size, SEEK_SET) < 0) {
+        return item_fail(f->item, errno);
+    }
     return CLI_DONE;
 }
 
-/* A later version could be newer than the bookmark. */
-static int get_listed_version(struct file_fetch *f) {
-    struct shoal_op *op =
-        shoal_get(f->worker->shoal, f->stored->name, SHOAL_OPTIONS(shoal_get_options, .version = f->stored->version));
+/* After a power cut, any block of a part may be wrong. It serves up to the first chunk that is. */
+static int read_delta(struct file_fetch *f, struct folder_delta *delta) {
+    if (f->is_resumable) {
+        folder_delta_resume(delta, f->temp.fd, count_bytes, f);
+        TRY(cut_part(f));
+    }
+    return folder_delta_read(delta, take_bytes, f);
+}
+
+/* Without a list of chunks, only the digest of the whole file verifies a part. That of a composed file cannot. */
+static int pass_part_to_get(struct file_fetch *f, struct shoal_op *get, uint64_t size) {
+    const struct shoal_file *file;
+    if (shoal_file_info(get, &file) != 0) {
+        return CLI_DONE; /* The first read returns that error. */
+    }
+    if (file->composed && !file->has_sse && !file->is_sealed) {
+        return DELTA_UNUSABLE;
+    }
+    while (f->size < size && !interrupt_came(f->pass->down.interrupt_fd)) {
+        const ssize_t got = pread(f->temp.fd, f->worker->block, MIN(size - f->size, UPLOAD_BLOCK), (off_t)f->size);
+        if (got <= 0) {
+            return DELTA_UNUSABLE;
+        }
+        TRY(transfer_report(&f->pass->down, get, shoal_get_have(get, f->worker->block, (size_t)got)));
+        TRY(count_bytes(f, f->worker->block, (size_t)got));
+    }
+    return cut_part(f);
+}
+
+static int read_get(struct file_fetch *f, struct shoal_op *get) {
     const uint8_t *bytes;
     size_t size;
-    int rc = 0, exit_code = CLI_DONE;
-    while (exit_code == CLI_DONE && (rc = shoal_read(op, &bytes, &size)) == 0) {
-        exit_code = take_bytes(f, bytes, size);
+    int rc;
+    while ((rc = shoal_read(get, &bytes, &size)) == 0) {
+        TRY(take_bytes(f, bytes, size));
     }
+    if (rc == SHOAL_ERR_CORRUPT && f->kept_bytes > 0) {
+        return DELTA_UNUSABLE;
+    }
+    return rc == SHOAL_ERR_NOT_FOUND ? item_fail(f->item, ESTALE) : transfer_report(&f->pass->down, get, rc);
+}
+
+/* A later version could be newer than the bookmark. Returns DELTA_UNUSABLE if the part is wrong. */
+static int get_listed_version(struct file_fetch *f) {
+    struct stat st = {0};
+    if (f->is_resumable && fstat(f->temp.fd, &st) != 0) {
+        return item_fail(f->item, errno);
+    }
+    const uint64_t offset = MIN((uint64_t)st.st_size, f->stored->size);
+    struct shoal_op *get = shoal_get(
+        f->worker->shoal, f->stored->name,
+        SHOAL_OPTIONS(shoal_get_options, .version = f->stored->version, .offset = offset, .resume = offset > 0));
+    int exit_code = offset > 0 ? pass_part_to_get(f, get, offset) : CLI_DONE;
     if (exit_code == CLI_DONE) {
-        exit_code = rc == SHOAL_ERR_NOT_FOUND ? item_fail(f->item, ESTALE) : transfer_report(&f->pass->down, op, rc);
+        exit_code = read_get(f, get);
     }
-    shoal_op_free(op);
+    shoal_op_free(get);
     return exit_code;
 }
 
 /* It sets the digest of the content, which the listing may lack. */
 static int receive(struct file_fetch *f, struct folder_delta *delta) {
     struct shoal_digest digest;
-    f->size = f->item->missing_bytes = 0;
+    f->size = f->kept_bytes = f->item->missing_bytes = 0;
     f->space_error = 0;
     f->hasher = shoal_hasher_new();
     CHECK(f->hasher);
-    const int exit_code = delta ? folder_delta_read(delta, take_bytes, f) : get_listed_version(f);
+    const int exit_code = delta ? read_delta(f, delta) : get_listed_version(f);
     CHECK(shoal_hasher_finish(f->hasher, &digest) == 0);
     TRY(exit_code);
     if (f->space_error != 0) {
@@ -174,7 +243,11 @@ static int describe_file(struct file_fetch *f) {
     if (error != 0 && !(volume->limits & VOLUME_NO_TIMES)) {
         return error;
     }
-    if (fsync(f->temp.fd) != 0 || fstat(f->temp.fd, &st) != 0) {
+    error = flush_file(item->flush, f->temp.fd);
+    if (error != 0) {
+        return error;
+    }
+    if (fstat(f->temp.fd, &st) != 0) {
         return errno;
     }
     if (item->mode == MODE_UNKNOWN && !(volume->limits & VOLUME_NO_MODES)) {
@@ -183,25 +256,63 @@ static int describe_file(struct file_fetch *f) {
     return 0;
 }
 
-/* The file begins in its own directory, whose default ACL and group it then inherits. */
-static int write_file(struct file_fetch *f, struct folder_delta *delta) {
+/* The file begins in its own directory, whose default ACL and group it then inherits. Returns an errno. */
+static int open_file(struct file_fetch *f) {
     const bool starts_private = SYS_HAS_MODES && f->item->mode != MODE_UNKNOWN;
-    int error = temp_file_open(&f->temp, f->parent, starts_private ? 0600 : 0666);
+    const int error = temp_file_open(&f->temp, f->parent, starts_private ? 0600 : 0666);
+    if (error != 0 || !f->is_resumable) {
+        return error;
+    }
+    return part_open(f->pass->sync, f->item, &f->temp);
+}
+
+/* Returns an errno. */
+static int finish_file(struct file_fetch *f) {
+    if ((f->stored->metadata.flags & METADATA_SPARSE) && ftruncate(f->temp.fd, (off_t)f->size) != 0) {
+        return errno;
+    }
+    const int error = describe_file(f);
+    if (error != 0) {
+        return error;
+    }
+    char part[PARTIAL_NAME_SIZE];
+    part_name(f->pass->sync, f->item, part);
+    return temp_file_commit(&f->temp, f->pass->sync->swap, f->item->flush == FLUSH_SHARED ? part : f->slot);
+}
+
+static int write_file(struct file_fetch *f, struct folder_delta *delta) {
+    int error = open_file(f);
     int exit_code = error ? item_fail(f->item, error) : receive(f, delta);
     if (exit_code == CLI_DONE) {
-        const bool has_holes = f->stored->metadata.flags & METADATA_SPARSE;
-        error = has_holes && ftruncate(f->temp.fd, (off_t)f->size) != 0 ? errno : describe_file(f);
-        error = error ? error : temp_file_commit(&f->temp, f->pass->sync->swap, f->slot);
+        error = finish_file(f);
         exit_code = error ? item_fail(f->item, error) : CLI_DONE;
+    }
+    const bool is_part_wrong = exit_code == DELTA_UNUSABLE && !delta;
+    if (f->is_resumable && f->item->state == ITEM_OPEN && !is_part_wrong) {
+        part_keep(&f->temp);
     }
     temp_file_close(&f->temp);
     return exit_code;
 }
 
+static int download(struct file_fetch *f) {
+    int exit_code = write_file(f, NULL);
+    if (exit_code == DELTA_UNUSABLE) {
+        f->is_resumable = false;
+        exit_code = write_file(f, NULL);
+    }
+    if (exit_code == CLI_DONE) {
+        f->pass->down.already_stored += f->kept_bytes;
+    }
+    return exit_code;
+}
+
 static int reuse_or_download(struct file_fetch *f) {
-    const struct reuse_candidates candidates = reuse_find(&f->pass->reusable, f->stored);
+    struct reuse_candidates candidates = reuse_find(&f->pass->reusable, f->stored);
     struct folder_delta delta;
     int exit_code = DELTA_UNUSABLE;
+    f->is_resumable = part_is_resumable(f->pass->sync, f->item);
+    candidates.has_start = f->item->received_bytes > 0;
     if (folder_delta_plan(&delta, &f->pass->down, f->worker, f->stored, &candidates)) {
         exit_code = write_file(f, &delta);
     }
@@ -209,7 +320,15 @@ static int reuse_or_download(struct file_fetch *f) {
         f->pass->down.already_stored += f->size - delta.downloaded;
     }
     folder_delta_release(&delta);
-    return exit_code == DELTA_UNUSABLE ? write_file(f, NULL) : exit_code;
+    return exit_code == DELTA_UNUSABLE ? download(f) : exit_code;
+}
+
+static void install_or_await_flush(const struct two_way_pass *pass, struct merge_item *item, const char *slot) {
+    if (item->flush == FLUSH_SHARED) {
+        item->flush = FLUSH_AWAITED;
+    } else {
+        local_install(pass, item, slot);
+    }
 }
 
 static int fetch_file(struct two_way_pass *pass, struct pool_worker *worker, struct merge_item *item) {
@@ -224,14 +343,17 @@ static int fetch_file(struct two_way_pass *pass, struct pool_worker *worker, str
         exit_code = S_ISLNK(f.stored->metadata.mode) ? write_link(&f) : reuse_or_download(&f);
     }
     sys_close(f.parent);
+    if (item->state == ITEM_FAILED && item->received_bytes > 0) {
+        part_remove(pass->sync, item); /* This disk may never take the file. */
+    }
     item->received_bytes = f.size;
     if (item->state != ITEM_OPEN) {
         (void)unlinkat(pass->sync->swap, f.slot, 0);
     } else if (exit_code != CLI_DONE) {
         item->state = ITEM_FAILED;
     } else {
-        local_install(pass, item, f.slot);
         progress_add_file(&pass->down.progress, f.size);
+        install_or_await_flush(pass, item, f.slot);
     }
     return exit_code;
 }
@@ -240,10 +362,71 @@ static bool is_download(struct merge_item *item) {
     return merge_is_due(item, false) && step_downloads(item->step) && !item_entry(item)->is_directory;
 }
 
+/* ---- small files that share a flush ------------------------------------------------------------------------------ */
+
+static bool is_in_group(struct merge_item *item) {
+    return is_download(item) && item->flush == FLUSH_SHARED;
+}
+
+/* Returns the end of the group that begins at `first`. */
+static struct merge_item *choose_group(struct two_way_pass *pass, struct merge_item *first, size_t *ret_count) {
+    struct merge_item *item = first;
+    *ret_count = 0;
+    for (uint64_t bytes = 0; item != merge_end(&pass->merge) && bytes < GROUP_BYTES; item++) {
+        const struct tree_entry *stored = item->entry[SIDE_STORED];
+        if (is_download(item) && !S_ISLNK(stored->metadata.mode) && flush_is_small(stored->size)) {
+            item->flush = FLUSH_SHARED;
+            bytes += stored->size;
+            ++*ret_count;
+        }
+    }
+    return item;
+}
+
+/* Takes the errno of its flush. */
+static void install_part(const struct two_way_pass *pass, struct merge_item *item, int error) {
+    const struct two_way *sync = pass->sync;
+    char part[PARTIAL_NAME_SIZE], slot[SLOT_NAME_SIZE];
+    part_name(sync, item, part);
+    local_name_slot(item, slot);
+    if (error == 0 && renameat(sync->swap, part, sync->swap, slot) == 0) {
+        local_install(pass, item, slot);
+        return;
+    }
+    (void)item_fail(item, error != 0 ? error : errno);
+    part_remove(sync, item);
+}
+
+/* It installs the complete files even if the rest was not tried. */
+static int fetch_group(struct two_way_pass *pass, struct merge_item **next) {
+    struct merge_item *first = *next;
+    size_t count;
+    *next = choose_group(pass, first, &count);
+    const struct shared_flush flush = flush_begin(pass->sync, count);
+    const int exit_code =
+        flush_kind(flush) == FLUSH_SHARED ? pass_run_workers(pass, is_in_group, fetch_file) : CLI_DONE;
+    const int error = flush_end(flush);
+    for (struct merge_item *item = first; item != *next; item++) {
+        if (item->flush == FLUSH_AWAITED) {
+            install_part(pass, item, error);
+        }
+        item->flush = FLUSH_OWN;
+    }
+    return exit_code;
+}
+
+static int fetch_all(struct two_way_pass *pass) {
+    for (struct merge_item *next = merge_first(&pass->merge); next != merge_end(&pass->merge);) {
+        TRY(fetch_group(pass, &next));
+    }
+    return pass_run_workers(pass, is_download, fetch_file);
+}
+
 int fetch_files(struct two_way_pass *pass) {
     struct transfer *down = &pass->down;
     plan_free_actions(&down->plan);
     EACH_ITEM(item, pass) {
+        item->flush = FLUSH_OWN;
         if (is_download(item)) {
             plan_add_action(&down->plan, ACTION_TRANSFER, item->entry[SIDE_STORED]);
         }
@@ -252,7 +435,7 @@ int fetch_files(struct two_way_pass *pass) {
         return CLI_DONE;
     }
     reuse_index_init(&pass->reusable, down, true);
-    const int exit_code = pass_run_workers(pass, is_download, fetch_file);
+    const int exit_code = fetch_all(pass);
     reuse_index_release(&pass->reusable);
     progress_clear(&down->progress);
     return exit_code;

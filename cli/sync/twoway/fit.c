@@ -13,8 +13,10 @@ static bool takes_space(struct merge_item *item) {
     return merge_is_due(item, false) && step_downloads(item->step) && !merge_is_due_rename(item);
 }
 
+/* Its part has some of the space already. */
 static uint64_t bytes_for(const struct merge_item *item, uint64_t block_bytes) {
-    const uint64_t blocks = (MIN(item->entry[SIDE_STORED]->size, SIZE_MAX_BYTES) + block_bytes - 1) / block_bytes;
+    const uint64_t missing_bytes = saturating_sub(item->entry[SIDE_STORED]->size, item->received_bytes);
+    const uint64_t blocks = (MIN(missing_bytes, SIZE_MAX_BYTES) + block_bytes - 1) / block_bytes;
     return MAX(blocks, 1) * block_bytes + ROW_BYTES;
 }
 

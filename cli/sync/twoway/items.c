@@ -320,7 +320,9 @@ static bool may_equal_known_content(const struct merge *m, const struct merge_it
                                     const struct agreed_row *row) {
     const struct tree_entry *local = item->entry[SIDE_LOCAL], *stored = item->entry[SIDE_STORED];
     struct intent_row intent;
-    if (rows_get_intent(m->base, item->key, stored->path, &intent) && intent.result.size == stored->size) {
+    const bool may_have_acted =
+        rows_get_intent(m->base, item->key, stored->path, &intent) && item->stamp[intent.target] != intent.stamp;
+    if (may_have_acted && intent.result.size == stored->size) {
         return true;
     }
     if (local && !item->must_read) {

@@ -401,6 +401,10 @@ static int set_metadata(const struct two_way_pass *pass, struct merge_item *item
         item->local_time_ns = metadata_time_of(&st.st_mtim);
     }
     item->stamp[SIDE_LOCAL] = 0;
+    if (stored->is_directory && item->step == STEP_FETCH) {
+        item->must_flush = true; /* It has never had a wider mode, so it can wait for its content. */
+        return 0;
+    }
     return fsync(fd) == 0 || errno == EINVAL ? 0 : errno;
 }
 

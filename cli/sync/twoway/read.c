@@ -9,7 +9,7 @@
 #include "cli/tree/list/scan.h"
 #include "cli/tree/disk/secret_file.h"
 #include "cli/tree/disk/tick.h"
-#include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/flush_internal.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
@@ -98,7 +98,8 @@ static void await_end_of_tick(const struct two_way_pass *pass) {
 }
 
 /* Without the flush, a power cut could bring back older content, which would look like an edit. Returns an errno. */
-static int digest_and_flush(const struct two_way_pass *pass, struct tree_entry *local) {
+static int digest_and_flush(const struct two_way_pass *pass, const struct merge_item *item) {
+    struct tree_entry *local = item->entry[SIDE_LOCAL];
     const int root = pass->up.source_side.root;
     if (S_ISLNK(local->metadata.mode)) {
         return scan_digest(root, local, &local->digest) ? 0 : errno;
@@ -108,8 +109,10 @@ static int digest_and_flush(const struct two_way_pass *pass, struct tree_entry *
         return errno;
     }
     int error = digest_file(fd, local->size, &local->digest);
-    if (error == 0 && !pass->sync->params.options->dry_run && fsync(fd) != 0 && errno != EACCES && errno != EBUSY) {
-        error = errno; /* Windows cannot flush a file that it may not write. */
+    if (error == 0 && !pass->sync->params.options->dry_run) {
+        const int flushed = flush_file(item->flush, fd);
+        error =
+            flushed == EACCES || flushed == EBUSY ? 0 : flushed; /* Windows flushes only a file that it may write. */
     }
     sys_close(fd);
     return error;
@@ -125,7 +128,7 @@ static void read_local(const struct two_way_pass *pass, struct merge_item *item)
         item->cause = transfer_state_text(local);
         return;
     }
-    const int error = digest_and_flush(pass, local);
+    const int error = digest_and_flush(pass, item);
     if (fstatat(root, local->path, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         (void)item_fail(item, errno);
     } else if (!read_is_as_listed(pass, item, &st)) {
@@ -138,19 +141,47 @@ static void read_local(const struct two_way_pass *pass, struct merge_item *item)
     }
 }
 
-int read_flush_directories(struct two_way_pass *pass) {
+/* ---- flushes ----------------------------------------------------------------------------------------------------- */
+
+static bool is_directory_to_flush(const struct two_way_pass *pass, const struct merge_item *item) {
+    const bool is_local = item->entry[SIDE_LOCAL] || item->has_touched;
+    return item->must_flush && is_local && !pass->sync->params.options->dry_run;
+}
+
+/* Returns an errno. */
+static int flush_directory(const struct two_way_pass *pass, const struct merge_item *item, enum item_flush kind) {
+    const char *path = item->parent ? item_entry(item)->path : ".";
+    const int fd = openat(pass->up.source_side.root, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int error = fd < 0 ? errno : flush_file(kind, fd);
+    sys_close(fd);
+    return error == ENOENT || error == ENOTDIR || error == EINVAL ? 0 : error;
+}
+
+static int flush_directories(struct two_way_pass *pass, enum item_flush kind) {
     const struct merge *m = &pass->merge;
     for (struct merge_item *item = m->items; item < m->items + m->count; item++) {
-        const char *path = item->parent ? item_entry(item)->path : ".";
-        const bool is_local = item->entry[SIDE_LOCAL] || item->has_touched;
-        const bool is_due = item->must_flush && is_local && !pass->sync->params.options->dry_run;
-        if (is_due && !sys_sync_directory(pass->up.source_side.root, path) && errno != ENOENT && errno != ENOTDIR &&
-            errno != EINVAL) {
-            return transfer_error(&pass->up, pass->up.from, item_entry(item)->path, strerror(errno));
+        const int error = is_directory_to_flush(pass, item) ? flush_directory(pass, item, kind) : 0;
+        if (error != 0) {
+            return transfer_error(&pass->up, pass->up.from, item_entry(item)->path, strerror(error));
         }
         item->must_flush = false;
     }
     return CLI_DONE;
+}
+
+static int end_flush(struct two_way_pass *pass, struct shared_flush flush) {
+    const int exit_code = flush_directories(pass, flush_kind(flush));
+    const int error = flush_end(flush);
+    TRY(exit_code);
+    return error == 0 ? CLI_DONE : transfer_error(&pass->up, pass->up.from, "", strerror(error));
+}
+
+int read_flush_directories(struct two_way_pass *pass) {
+    size_t count = 0;
+    EACH_ITEM(item, pass) {
+        count += is_directory_to_flush(pass, item);
+    }
+    return end_flush(pass, flush_begin(pass->sync, count));
 }
 
 /* ---- stored files ------------------------------------------------------------------------------------------------ */
@@ -200,7 +231,16 @@ static int read_item(struct two_way_pass *pass, struct pool_worker *worker, stru
 }
 
 int read_contents(struct two_way_pass *pass) {
+    size_t count = 0;
+    EACH_ITEM(item, pass) {
+        count += item->state == ITEM_OPEN && item->must_read;
+    }
+    const struct shared_flush flush = flush_begin(pass->sync, count);
+    EACH_ITEM(item, pass) {
+        item->flush = flush_kind(flush);
+    }
     await_end_of_tick(pass);
-    TRY(pass_run_workers(pass, must_be_read, read_item));
-    return read_flush_directories(pass);
+    const int exit_code = pass_run_workers(pass, must_be_read, read_item);
+    const int flushed = end_flush(pass, flush);
+    return exit_code != CLI_DONE ? exit_code : flushed;
 }

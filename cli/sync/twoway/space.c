@@ -8,7 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/parts_internal.h"
 #include "crypto/minmax.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
@@ -196,25 +196,34 @@ bool space_free_for_base(struct two_way *sync, int error) {
         sync->lent_bytes = (uint64_t)size;
         return true;
     }
-    return trash_shrink(sync, spare_bytes(sync)) > 0;
+    return parts_remove_all(sync) > 0 || trash_shrink(sync, spare_bytes(sync)) > 0;
 }
 
 /* ---- downloads --------------------------------------------------------------------------------------------------- */
 
-/* Only a file that then fits takes space from the trash. Returns the bytes of the remaining downloads. */
-static uint64_t fit_downloads(struct two_way_pass *pass, uint64_t needed_bytes, struct disk_budget budget) {
-    const uint64_t missing_bytes = saturating_sub(needed_bytes + budget.reserve_bytes, budget.bytes);
+/* Idle parts give way first, and `budget` gains their bytes. Only a file that then fits takes space from the trash.
+ * Returns the bytes of the remaining downloads. */
+static uint64_t fit_downloads(struct two_way_pass *pass, uint64_t needed_bytes, struct disk_budget *budget) {
+    if (needed_bytes + budget->reserve_bytes > budget->bytes) {
+        budget->bytes += parts_remove_idle(pass);
+    }
+    const uint64_t missing_bytes = saturating_sub(needed_bytes + budget->reserve_bytes, budget->bytes);
     if (needed_bytes == 0 || missing_bytes == 0) {
         return needed_bytes;
     }
-    budget.bytes += trash_measure(pass->sync, missing_bytes);
-    return merge_fit(&pass->merge, budget);
+    struct disk_budget with_trash = *budget;
+    with_trash.bytes += trash_measure(pass->sync, missing_bytes);
+    const uint64_t fitting_bytes = merge_fit(&pass->merge, with_trash);
+    const uint64_t freed_bytes = parts_remove_idle(pass); /* of the files that do not fit */
+    budget->bytes += freed_bytes;
+    pass->must_repeat |= freed_bytes > 0;
+    return fitting_bytes;
 }
 
 static void make_room(struct two_way_pass *pass, struct local_space space, uint64_t bytes) {
     const struct two_way *sync = pass->sync;
     struct disk_budget budget = {space.free_bytes, reserve_of(space, DISK_RESERVE_MAX), space.block_bytes, ENOSPC};
-    bytes = fit_downloads(pass, bytes, budget);
+    bytes = fit_downloads(pass, bytes, &budget);
     (void)trash_shrink(sync, saturating_sub(bytes + reserve_of(space, TRASH_RESERVE_MAX), budget.bytes));
     if (!has_met_quota(sync)) {
         return;
@@ -222,7 +231,7 @@ static void make_room(struct two_way_pass *pass, struct local_space space, uint6
     budget.error = EDQUOT;
     budget.reserve_bytes = reserve_of(space, QUOTA_RESERVE_MAX);
     budget.bytes = measure_quota(sync, bytes + budget.reserve_bytes);
-    bytes = fit_downloads(pass, bytes, budget);
+    bytes = fit_downloads(pass, bytes, &budget);
     (void)trash_shrink(sync, saturating_sub(bytes + budget.reserve_bytes, budget.bytes));
 }
 
@@ -236,6 +245,7 @@ void space_prepare(struct two_way_pass *pass) {
 }
 
 void space_plan(struct two_way_pass *pass) {
+    parts_review(pass);
     const struct local_space space = read_space(pass->sync);
     const uint64_t bytes = merge_needed_bytes(&pass->merge, space.block_bytes);
     if (bytes > 0) {
@@ -264,7 +274,7 @@ void space_review(struct two_way_pass *pass) {
     if (missing_bytes == UINT64_MAX) {
         return;
     }
-    if (meets_quota && empty_holder(sync, RESERVE)) {
+    if ((meets_quota && empty_holder(sync, RESERVE)) || parts_remove_idle(pass) > 0) {
         pass->must_repeat = true;
     } else if (trash_measure(sync, missing_bytes) >= missing_bytes) {
         pass->must_repeat |= trash_shrink(sync, missing_bytes) > 0;

@@ -10,9 +10,11 @@
 #include <unistd.h>
 
 #include "crypto/count_of.h"
+#include "node/system/kernel.h"
 
 /* See statfs(2). <linux/magic.h> lacks the file systems that are maintained outside the kernel. */
 #define MAGIC_BTRFS 0x9123683Eu
+#define MAGIC_EXFAT 0x2011BAB0u
 #define MAGIC_ZFS 0x2FC12FC1u
 
 static const struct {
@@ -26,6 +28,32 @@ static const struct {
 
 bool sys_sync_file_system(int fd) {
     return syncfs(fd) == 0;
+}
+
+/* FUSE and network file systems may ignore syncfs(2), and so may any unknown one. */
+bool sys_can_share_sync(int directory) {
+    static const uint32_t types[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC,       MAGIC_BTRFS,       F2FS_SUPER_MAGIC,
+                                     TMPFS_MAGIC,      OVERLAYFS_SUPER_MAGIC, MSDOS_SUPER_MAGIC, MAGIC_EXFAT};
+    struct statfs fs;
+    if (!sys_syncfs_reports_errors() || fstatfs(directory, &fs) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < COUNT_OF(types); i++) {
+        if ((uint32_t)fs.f_type == types[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sys_join_shared_sync(int fd) {
+    (void)fd;
+    return true;
+}
+
+/* On FAT, only fsync(2) empties the drive's cache. */
+bool sys_end_shared_sync(int directory) {
+    return sys_sync_file_system(directory) && fsync(directory) == 0;
 }
 
 void sys_start_writeback(int fd, off_t offset, off_t size) {

@@ -22,6 +22,25 @@ bool sys_sync_file_system(int fd) {
     return fsync(fd) == 0;
 }
 
+/* The plain fsync(2) of macOS only sends a file to the drive. One F_FULLFSYNC then covers all such files; see
+ * fcntl(2). */
+bool sys_can_share_sync(int directory) {
+    (void)directory;
+#ifdef __APPLE__
+    return true;
+#else
+    return false;
+#endif
+}
+
+bool sys_join_shared_sync(int fd) {
+    return (fsync)(fd) == 0; /* and not the macro of macos/include/additions.h */
+}
+
+bool sys_end_shared_sync(int directory) {
+    return fsync(directory) == 0;
+}
+
 void sys_start_writeback(int fd, off_t offset, off_t size) {
     (void)fd, (void)offset, (void)size;
 }

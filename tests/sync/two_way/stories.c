@@ -642,6 +642,7 @@ static uint64_t bytes_of_base(void) {
 }
 
 void stories_overfill(void (*limit_disk)(void)) {
+    folder_files = FILES_PLAIN; /* Each run may read a composed file to compare it, which would count as a download. */
     story.time_ns = model_now_ns;
     save(FOLDER, "kept");
     save_as(FOLDER, "film", oracle_new_content(), MODEL_SIZE_MAX);
@@ -727,4 +728,5 @@ void stories_run(void) {
     spare_meets_the_reserve(LIMIT_SIZE);
     spare_meets_the_reserve(LIMIT_QUOTA);
     small_files_fill_the_disk();
+    downloads_run_stories();
 }

@@ -29,7 +29,8 @@ void world_cut_power(void);
 void world_settle(void);
 
 void stories_run(void);
-void episodes_run_one(void); /* episodes.c */
+void episodes_run_one(void);      /* episodes.c */
+void downloads_run_stories(void); /* downloads.c */
 /* Continues any settled history: the folder outgrows the disk of machine 0, after `limit_disk` has been called. */
 void stories_overfill(void (*limit_disk)(void));
 

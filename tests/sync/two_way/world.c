@@ -831,11 +831,14 @@ int main(int argc, char **argv) {
     if (argc == 1) {
         stories_run();
         oracle_counts = (struct oracle_counts){0};
+        folder_resumed_gets = 0;
     }
     for (uint64_t seed = first; seed < first + count; seed++) {
         run_seed(seed);
     }
-    (void)dprintf(report_fd, "%" PRIu64 " seeds: %" PRIu64 " saves, %" PRIu64 " steps, %" PRIu64 " conflicts\n", count,
-                  oracle_counts.saves, oracle_counts.writes, oracle_counts.conflicts);
-    return count < DEFAULT_SEEDS || oracle_counts.conflicts > 0 ? 0 : 1;
+    (void)dprintf(report_fd,
+                  "%" PRIu64 " seeds: %" PRIu64 " saves, %" PRIu64 " steps, %" PRIu64 " conflicts, %" PRIu64
+                  " resumed downloads\n",
+                  count, oracle_counts.saves, oracle_counts.writes, oracle_counts.conflicts, folder_resumed_gets);
+    return count < DEFAULT_SEEDS || (oracle_counts.conflicts > 0 && folder_resumed_gets > 0) ? 0 : 1;
 }
