@@ -22,6 +22,7 @@
 #define CHANGE_MS 400000
 #define OUT_MS 8000
 #define PINGS_MS 2000
+#define ASLEEP_MS 5000
 #define MACHINE_LOSSES 9
 #define PEAK_PERCENT 180 /* of the space at the start; decoding everything takes 400 */
 
@@ -231,6 +232,25 @@ void scenario_recode_host_lost(struct script *s) {
     change_beside_losses(&r, 6);
     change_beside_losses(&r, 3);
     fixture_end(r.sim_fixture);
+}
+
+/* The clogged link lets the sleeper learn of the new count before it learns of some successors. */
+void scenario_recode_leader_asleep(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = ARC_BITS, .replicas = 5});
+    for (uint32_t sleeper = 1; sleeper <= 5 && !s->failed; sleeper++) {
+        const uint32_t other = sleeper % 5 + 1;
+        const uint64_t wake_us = sim_now_us(d->stage.swarm.sim) + ASLEEP_MS * SIM_MS;
+        sim_host_sleep(fixture_host(d, sleeper), wake_us);
+        sim_link_clog(d->stage.swarm.sim, other, sleeper, wake_us + SIM_SECOND);
+        fixture_run_for(d, PINGS_MS);
+        script_expect(s, fixture_replicas(d, other, 4) == 0, "the count cannot be lowered");
+        fixture_run_for(d, ASLEEP_MS);
+        fixture_wait_healthy(d);
+        script_expect(s, fixture_replicas(d, other, 5) == 0, "the count cannot be raised");
+        fixture_wait_healthy(d);
+    }
+    fixture_end(d);
 }
 
 void scenario_recode_undone(struct script *s) {

@@ -688,6 +688,7 @@
     X(recode_narrower, "recode-narrower", "the same from 4+2 to 2+1")                                                  \
     X(recode_to_copies, "recode-to-copies", "4+2 becomes two full copies, and never six")                              \
     X(recode_dead_node, "recode-dead-node", "a node is lost while 2+1 becomes 4+2")                                    \
+    X(recode_leader_asleep, "recode-leader-asleep", "a deposed leader wakes, and repeats a finished change of voters") \
     X(recode_host_lost, "recode-host-lost", "I24, machines fail in turn while 2+1 becomes 4+2, and 2+1 again")         \
     X(recode_undone, "recode-undone", "the count returns to three while 2+1 becomes 4+2")                              \
     X(recode_paused, "recode-paused", "a change of the code pauses without space, and resumes")                        \

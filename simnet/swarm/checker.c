@@ -546,28 +546,29 @@ static bool has_lost_replica(struct raft_checker *w, uint32_t group, const struc
 }
 
 /* The removal of a voter that has lost its replica is no planned step. */
-static const char *check_step(struct raft_checker *w, uint32_t host, uint32_t group, const struct raft_config *joint) {
+static const char *check_step(struct raft_checker *w, uint32_t host, uint32_t group, const struct raft_config *joint,
+                              struct group_steps *steps) {
     if (has_lost_replica(w, group, joint)) {
-        w->steps[group] = (struct group_steps){0};
+        *steps = (struct group_steps){0};
         return NULL;
     }
-    return steps_check(w->swarm, host, group, joint, &w->steps[group]);
+    return steps_check(w->swarm, host, group, joint, steps);
 }
 
 /* The end of a joint configuration was judged at its beginning. A learner that has lost its replica holds nothing. */
-static const char *check_change(struct raft_checker *w, uint32_t host, uint32_t group,
-                                const struct raft_config *config) {
+static const char *check_change(struct raft_checker *w, uint32_t host, uint32_t group, const struct raft_config *config,
+                                struct group_steps *steps) {
     if (w->skips_steps) {
         return NULL;
     }
     if (raft_config_joint(config)) {
-        return check_step(w, host, group, config);
+        return check_step(w, host, group, config, steps);
     }
     const struct raft_config *before = checker_config(w, group);
     if (!before || raft_config_joint(before) || has_lost_replica(w, group, before)) {
         return NULL;
     }
-    return steps_check_learners(w->swarm, host, group, before, config, &w->steps[group]);
+    return steps_check_learners(w->swarm, host, group, before, config, steps);
 }
 
 static void trace_config(const struct raft_checker *w, uint32_t group, const struct raft_config *config) {
@@ -577,6 +578,15 @@ static void trace_config(const struct raft_checker *w, uint32_t group, const str
                    row->flags & RAFT_VOTER ? "V" : "", row->flags & RAFT_LEARNER ? "L" : "");
     }
     sim_remark(w->swarm->sim, "group %" PRIu32 " proposes the configuration%s", group, text);
+}
+
+/* Whether a later term has committed an entry, and the group has left the configuration from which the leader starts.
+ * Its proposal can then never commit (Raft §5.4), and does not follow the group's history of steps. */
+static bool is_overtaken(const struct ledger *l, uint64_t term, uint64_t config_index) {
+    if (l->committed == 0 || ledger_config(l)->index <= config_index) {
+        return false;
+    }
+    return l->slots[l->committed - 1].committed->term > term;
 }
 
 static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_summary *now,
@@ -600,7 +610,9 @@ static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t 
     const struct raft_config *config = raft_config(now->raft);
     if (!wrong && v->leading && again && config->index > v->led_config) {
         trace_config(w, group, config);
-        wrong = check_change(w, host, group, config);
+        struct group_steps no_history = {0};
+        struct group_steps *steps = is_overtaken(l, st->term, v->led_config) ? &no_history : &w->steps[group];
+        wrong = check_change(w, host, group, config, steps);
     }
     v->led_config = config->index;
     return wrong;
