@@ -112,3 +112,6 @@ shoal 1 invite --client --prefix "$folder" | "$SHOAL" login --as ben >/dev/null 
 background b "$SHOAL" sync --two-way --watch --notify "$note" $b
 is_told "a new login ends the problem" ''
 stop b
+"$SHOAL" logout ben >/dev/null 2>&1
+expect 1 "a watcher without its login ends at once" "$SHOAL" sync --two-way --watch --notify "$note" $b
+holds "and reports that first" last_is error

@@ -100,6 +100,14 @@ for gone in old new; do
     agree_on_names
 done
 
+mkdir a/build
+agree_on_names
+echo '*.o' >b/.shoal-sync/ignore
+echo object >b/build/main.o
+rmdir a/build
+agree_on_names
+shows "a deleted directory that stays needs attention" b '.problems.failure == 1 and .examples[0].path == "build"'
+
 log_in_as reader --allow read
 expect 0 "a login that may only read still syncs" "$SHOAL" sync -s reader --two-way c "$folder"
 

@@ -179,7 +179,9 @@ static bool judge(const struct two_way_pass *pass, const struct merge_item *item
                   const char **ret_detail) {
     const bool is_open = item->state == ITEM_OPEN;
     *ret_detail = NULL;
-    if (item->state == ITEM_FAILED || item->state == ITEM_FORBIDDEN || item->state == ITEM_BUSY) {
+    const bool has_failed = item->state == ITEM_FAILED || item->state == ITEM_FORBIDDEN || item->state == ITEM_BUSY;
+    const bool is_kept_by_ignored_files = is_open && item->cause;
+    if (has_failed || is_kept_by_ignored_files) {
         *ret_kind = item->lacks_space ? SYNC_SPACE : SYNC_FAILURE;
         *ret_detail = report_cause(pass, item);
         return true;
