@@ -87,6 +87,10 @@ must sync --two-way a "$folder"
 interrupt $KILL 4 b
 resumes "the rest still reuses the chunks of the old file" 6 b
 
+cp a/film a/copy
+must sync --two-way a "$folder"
+syncs "a new file reuses an unchanged one" 0 ".fetched == 1 and .unchanged == 1 and .already_stored > 8 * $MIB" b
+
 rm a/film
 random_file a/film $((2 * MIB))
 truncate -s 4M a/film

@@ -63,7 +63,7 @@ int confirm_share(struct two_way_pass *pass, struct key_set *keys) {
 /* A newer record may confirm deletions that have followed the listing. Each whole pass of each machine tries again. */
 void confirm_drop_returned(struct two_way_pass *pass) {
     struct key_set keys = {0};
-    confirmed_find_returned(&pass->merge, &keys);
+    confirmed_find_returned(&pass->merge, &pass->up.destination, &keys);
     if (keys.count > 0) {
         (void)rewrite(pass, &keys, false, pass->sync->confirmed_stamp);
     }

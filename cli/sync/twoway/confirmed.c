@@ -74,7 +74,22 @@ void confirmed_find_given(const struct merge *m, struct key_set *out) {
     }
 }
 
-void confirmed_find_returned(const struct merge *m, struct key_set *out) {
+static void find_unchanged(const struct merge *m, const struct tree_entries *stored, struct key_set *out) {
+    for (size_t i = 0; m->confirmed->count > 0 && i < stored->count; i++) {
+        const char *path = stored->all[i]->path;
+        struct agreed_row row;
+        if (!stored->all[i]->hints.is_unchanged) {
+            continue;
+        }
+        const uint64_t path_key = rows_key((struct row_path){path, false});
+        if (rows_get(m->base, path_key, path, &row) && key_set_has(m->confirmed, confirmed_key(path_key, &row))) {
+            key_set_add(out, confirmed_key(path_key, &row));
+        }
+    }
+}
+
+void confirmed_find_returned(const struct merge *m, const struct tree_entries *stored, struct key_set *out) {
+    find_unchanged(m, stored, out);
     for (const struct merge_item *item = merge_first(m); m->confirmed->count > 0 && item != merge_end(m); item++) {
         uint64_t key;
         if (item->state == ITEM_DONE && find_key(m, item, &key) && key_set_has(m->confirmed, key)) {

@@ -49,6 +49,7 @@ static int conclude(struct two_way_pass *pass, const struct known_history *h, in
     const char *cause = cause_of_doubt(h);
     if (cause && base_count(&sync->base, BASE_AGREED) + base_count(&sync->base, BASE_INTENT) > 0) {
         home_doubt(sync, cause);
+        pass->must_repeat |= pass->merge.omitted > 0; /* Those files have lost their rows too. */
         if (pass->hooks.again) {
             pass->hooks.again(pass->hooks.ctx, "");
         }

@@ -123,13 +123,10 @@ static void describe_item(const struct merge *m, struct merge_item *item) {
         item->stamp[SIDE_LOCAL] =
             stamp_of_local(&m->volume, local->inode, local->size, local->metadata.mtime_ns, local->ctime_ns);
     }
-    if (local && stored) {
-        local->counterpart = stored;
-        stored->counterpart = local;
-    }
 }
 
 static void add_item(struct merge *m, struct tree_entry *local, struct tree_entry *stored) {
+    CHECK(local || stored);
     struct merge_item *item = &m->items[m->count++];
     *item = (struct merge_item){.entry = {local, stored}, .parent = item - 1};
     while (!is_below(item, item->parent)) {
@@ -137,6 +134,10 @@ static void add_item(struct merge *m, struct tree_entry *local, struct tree_entr
     }
     item->key = stored && remote_index_is_odd(stored) ? 0 : rows_key(item_path(item));
     describe_item(m, item);
+    if (local && stored) {
+        local->counterpart = stored;
+        stored->counterpart = local;
+    }
 }
 
 static void pair_listings(struct merge *m, const struct tree_entries *local, const struct tree_entries *stored) {
@@ -159,7 +160,11 @@ static void pair_listings(struct merge *m, const struct tree_entries *local, con
         if (next && order >= 0 && (next->path[0] == '\0' || remote_index_is_odd(next))) {
             order = 1;
         }
-        add_item(m, order <= 0 ? local->all[l] : NULL, order >= 0 ? stored->all[s] : NULL);
+        if (order > 0 && next && next->hints.is_unchanged) {
+            m->omitted++;
+        } else {
+            add_item(m, order <= 0 ? local->all[l] : NULL, order >= 0 ? stored->all[s] : NULL);
+        }
         l += order <= 0;
         s += order >= 0;
     }
@@ -304,6 +309,17 @@ static bool is_as_agreed(const struct merge *m, const struct merge_item *item) {
     return has_mode && memcmp(row.stamp, item->stamp, sizeof(row.stamp)) == 0 &&
            row.time_ns[SIDE_STORED] == (uint64_t)entry_modified_ns(stored) &&
            !base_has(m->base, BASE_INTENT, item->key);
+}
+
+/* The plans of other files look at conflict copies, and the summary names them. */
+bool merge_is_unchanged(const struct merge *m, struct tree_entry *local, struct tree_entry *stored) {
+    struct merge_item item = {.entry = {local, stored}, .key = rows_key((struct row_path){local->path, false})};
+    struct agreed_row row;
+    if (local->state != ENTRY_PRESENT || conflict_is_name(sys_base_name(local->path))) {
+        return false;
+    }
+    describe_item(m, &item);
+    return is_as_agreed(m, &item) && rows_get(m->base, item.key, local->path, &row) && row.mark == ROW_UNMARKED;
 }
 
 bool merge_is_quiet(const struct merge *m) {

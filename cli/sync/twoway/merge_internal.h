@@ -105,6 +105,7 @@ struct merge {
     struct merge_options options;
     struct merge_item *items; /* in the order of the listings, so the first is the root */
     size_t count;
+    size_t omitted;            /* unchanged files, which have no item */
     struct key_set *confirmed; /* set by the caller; see confirmed.c */
     bool may_hide_losses;      /* likewise: a missing stored file may have been lost, and not deleted */
     bool is_confirming[SIDES]; /* merge_judge would have held files of this side, but for a user's decision */
@@ -169,6 +170,8 @@ struct batch_limits {
 uint64_t stamp_of_local(const struct volume *volume, uint64_t inode, uint64_t size, uint64_t mtime_ns,
                         uint64_t ctime_ns);
 uint64_t stamp_of_stored(struct file_stamp version);
+/* Whether this file needs no step, and its row no change. Of `m`, it takes only the base and the volume. */
+bool merge_is_unchanged(const struct merge *m, struct tree_entry *local, struct tree_entry *stored);
 /* The first three members are set. It also drops the rows of the paths that both sides lack. */
 void merge_begin(struct merge *m, struct tree_entries *listings[SIDES], struct tree_scope *scope,
                  struct filter *filter);
@@ -237,7 +240,7 @@ void confirmed_decode(const struct buf *record, struct key_set *out); /* A malfo
 void confirmed_rewrite(const struct buf *record, struct key_set *keys, bool adds, struct buf *out);
 /* Add the keys of the deletions that a finished plan confirms; and the confirmed keys whose files both sides have. */
 void confirmed_find_given(const struct merge *m, struct key_set *out);
-void confirmed_find_returned(const struct merge *m, struct key_set *out);
+void confirmed_find_returned(const struct merge *m, const struct tree_entries *stored, struct key_set *out);
 /* Ends the holds that another machine has confirmed, in the whole base. Returns whether there were any. */
 bool confirmed_release(struct merge *m);
 

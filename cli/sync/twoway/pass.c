@@ -280,6 +280,7 @@ int pass_begin(struct two_way_pass *pass) {
         TRY(evidence_check(pass, connections));
     }
     TRY(confirm_end_holds(pass));
+    pass->counts.unchanged = pass->merge.omitted;
     moves_pair(&pass->merge);
     if (pass->hooks.postponed) {
         moves_defer_halves(&pass->merge);

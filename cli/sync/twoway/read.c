@@ -16,6 +16,28 @@
 
 /* ---- listings ---------------------------------------------------------------------------------------------------- */
 
+/* Most files of a whole pass are unchanged, and need neither a local entry nor an item. A file that shares its name
+ * with a stored directory has to give way. */
+static bool omit_if_unchanged(void *ctx, struct tree_entry *local) {
+    struct two_way_pass *pass = ctx;
+    struct transfer *up = &pass->up;
+    struct tree_entry *stored = entries_find(&up->destination, local->path, false);
+    const struct merge merge = {.base = &pass->sync->base, .volume = pass->sync->volume};
+    if (!stored || entries_find(&up->destination, local->path, true) || !merge_is_unchanged(&merge, local, stored)) {
+        return false;
+    }
+    if (filter_judge(&up->options->filter, local->path, false) != FILTER_TAKEN) {
+        return false;
+    }
+    stored->hints.is_unchanged = true;
+    stored->hints.is_needless = stored->size < REUSE_SIZE_MIN;
+    stored->plan.taken = stored->plan.is_protected = true; /* for reuse.c */
+    if (pass->hooks.listed) {
+        pass->hooks.listed(pass->hooks.ctx, up, stored);
+    }
+    return true;
+}
+
 static int scan_directory(struct two_way_pass *pass) {
     const struct two_way *sync = pass->sync;
     struct transfer *up = &pass->up;
@@ -36,6 +58,8 @@ static int scan_directory(struct two_way_pass *pass) {
                                           .accepts_vanished = true,
                                           .removes_abandoned = !sync->params.options->dry_run,
                                           .one_file_system = true,
+                                          .omits = scope_is_whole(&pass->scope) ? omit_if_unchanged : NULL,
+                                          .ctx = pass,
                                           .interrupt_fd = up->interrupt_fd},
               &pass->scope, &up->source);
     const struct tree_entry *root = up->source.all[0];

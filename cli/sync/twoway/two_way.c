@@ -287,7 +287,7 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     hooks->counts.removed = pass->counts.removed + pass->counts.trashed;
     hooks->counts.failed = pass->counts.failed;
     outlook->rename_wait_ms = rename_wait_ms(pass);
-    *ret_is_heavy = pass->merge.count >= HEAVY_ITEMS;
+    *ret_is_heavy = pass->merge.count + pass->merge.omitted >= HEAVY_ITEMS;
     if (!has_bulk || !background_start(pass)) {
         if (exit_code == CLI_DONE) {
             pass_keep_handle(pass);

@@ -223,6 +223,11 @@ void reuse_index_init(struct reuse_index *index, struct transfer *t, bool search
             add_row(index, file, file->plan.is_protected);
         }
     }
+    for (size_t i = 0; i < t->source.count; i++) {
+        if (t->source.all[i]->hints.is_unchanged && is_reusable(t->source.all[i])) {
+            add_row(index, t->source.all[i], true);
+        }
+    }
     sort_rows(index);
     if (searches && t->is_partial) {
         search(index, t, &index->nearby);

@@ -106,6 +106,9 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
     } else if (entry->is_directory && params->one_file_system && entry->device != entries->all[0]->device) {
         entry->state = ENTRY_MOUNT;
     }
+    if (params->omits && !entry->is_directory && params->omits(params->ctx, entry)) {
+        entries_remove_last(entries);
+    }
 }
 
 static int read_names(int directory, struct tree_entries *out) {

@@ -21,6 +21,8 @@ struct scan_params {
     bool removes_abandoned; /* the temporary files of killed downloads */
     bool omits_bases;       /* those of syncs, which change with every run */
     bool one_file_system;
+    bool (*omits)(void *ctx, struct tree_entry *file); /* drops a file as soon as it is described; or NULL */
+    void *ctx;
     size_t count_max; /* the listing ends early with this many entries, unless it is 0 */
     int interrupt_fd;
 };

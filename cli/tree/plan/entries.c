@@ -221,6 +221,11 @@ void entries_remove(struct tree_entries *entries, bool (*selects)(const struct t
     entries->count = kept;
 }
 
+void entries_remove_last(struct tree_entries *entries) {
+    CHECK(entries->count > 0);
+    free_entry(entries->all[--entries->count]);
+}
+
 void entries_release(struct tree_entries *entries) {
     for (size_t i = 0; i < entries->count; i++) {
         free_entry(entries->all[i]);

@@ -93,6 +93,7 @@ struct tree_entry {
         bool is_new;          /* an earlier pass has just created its copy, so a file may have moved here */
         bool is_deferred;     /* it is being written, so this run keeps its copy */
         bool is_needless;     /* the rest of a two-way pass does not use it */
+        bool is_unchanged;    /* a stored file that also stands for its local copy, which a two-way pass has omitted */
         bool has_lost_mode;   /* neither side knows its mode, so only its owner gets access */
         bool has_unclear_origin; /* likewise, because its possible origins differ */
     } hints;
@@ -167,6 +168,7 @@ struct tree_entry *entries_find(const struct tree_entries *entries, const char *
 struct tree_entry *entries_find_key(const struct tree_entries *entries, const struct tree_entry *like);
 /* Frees the entries that the function selects. None may be the parent or the counterpart of one that stays. */
 void entries_remove(struct tree_entries *entries, bool (*selects)(const struct tree_entry *entry));
+void entries_remove_last(struct tree_entries *entries); /* of an unfinished listing */
 void entries_release(struct tree_entries *entries);
 
 #endif

@@ -456,6 +456,56 @@ static void conflict_repeats(void) {
     world_settle();
 }
 
+/* ---- unchanged files, which a whole pass omits ---- */
+
+static void deletion_follows_a_doubt(void) {
+    begin("a file is unchanged during a doubt, and deleted afterwards", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    folder_change_swarm();
+    run_later();
+    remove_file(MACHINE, "a");
+    run_later();
+    expect(!has_file(FOLDER, "a"), "a doubt leaves an unchanged file without its row");
+}
+
+static void deletion_follows_a_hiding(void) {
+    begin("a hidden file is seen again unchanged, and deleted afterwards", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    (void)world_run_story((struct run_plot){.excludes = true});
+    run_later();
+    remove_file(MACHINE, "d/b");
+    run_later();
+    expect(!has_file(FOLDER, "d/b"), "an unchanged file keeps its mark");
+}
+
+/* The model's users would remove the file first. */
+static void stored_directory_takes_a_name(void) {
+    uint8_t bytes[SIZE];
+    begin("a client stores a file below the name of an unchanged one", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    model_fill(oracle_new_content(), bytes, SIZE);
+    (void)shoal_finish(shoal_put_bytes(NULL, MODEL_FOLDER "a/b", bytes, SIZE, &(const struct shoal_change_options){0}));
+    run_later();
+    expect(has_file(MACHINE, "a/b"), "an unchanged file does not give way to a directory");
+}
+
+static void confirmation_outlives_a_full_folder(void) {
+    begin("a file returns after its confirmed deletion, and the folder is full", 1, NO_WRITER, false);
+    const uint64_t content = oracle_new_content();
+    save_as(FOLDER, "a", content, SIZE);
+    run_later();
+    remove_file(FOLDER, "a");
+    (void)world_run_story((struct run_plot){.allows_empty = true});
+    save_as(FOLDER, "a", content, SIZE);
+    folder_is_full = true;
+    run_later();
+    folder_is_full = false;
+    run_later();
+    remove_file(FOLDER, "a");
+    run_later();
+    expect(has_file(MACHINE, "a"), "the confirmation of an unchanged file covers a later loss");
+}
+
 /* ---- the trash ---- */
 
 /* Returns the content. */
@@ -711,6 +761,10 @@ void stories_run(void) {
     copy_has_lost_modes_and_times();
     copy_follows_a_rollback();
     conflict_repeats();
+    deletion_follows_a_doubt();
+    deletion_follows_a_hiding();
+    stored_directory_takes_a_name();
+    confirmation_outlives_a_full_folder();
     trash_gets_many_versions();
     trash_gets_small_versions();
     only_moves_bypass_the_trash();
