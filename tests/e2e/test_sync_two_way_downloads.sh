@@ -173,6 +173,11 @@ if [ -z "${SANITIZE:-}" ] && strace -o /dev/null true 2>/dev/null; then
         count_flushes $directory
         holds "200 files share a flush in $directory, and not $flushes" [ "$flushes" -le 20 ]
     done
+    for i in $(seq 100); do mkdir -p "small/a/empty/$i/below"; done
+    for directory in small/a small/b; do
+        count_flushes $directory
+        holds "200 directories share a flush in $directory, and not $flushes" [ "$flushes" -le 20 ]
+    done
     echo edit >small/a/notes/1
     for directory in small/a small/b; do
         count_flushes $directory

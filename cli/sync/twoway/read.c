@@ -200,12 +200,17 @@ static int end_flush(struct two_way_pass *pass, struct shared_flush flush) {
     return error == 0 ? CLI_DONE : transfer_error(&pass->up, pass->up.from, "", strerror(error));
 }
 
-int read_flush_directories(struct two_way_pass *pass) {
+/* A passive directory has no row, so each whole pass flushes it. That is no sign of bulk. */
+static size_t count_directories(const struct two_way_pass *pass) {
     size_t count = 0;
     EACH_ITEM(item, pass) {
-        count += is_directory_to_flush(pass, item);
+        count += is_directory_to_flush(pass, item) && !item->is_passive;
     }
-    return end_flush(pass, flush_begin(pass->sync, count));
+    return count;
+}
+
+int read_flush_directories(struct two_way_pass *pass) {
+    return end_flush(pass, flush_begin(pass->sync, count_directories(pass)));
 }
 
 /* ---- stored files ------------------------------------------------------------------------------------------------ */
@@ -259,7 +264,7 @@ int read_contents(struct two_way_pass *pass) {
     EACH_ITEM(item, pass) {
         count += item->state == ITEM_OPEN && item->must_read;
     }
-    const struct shared_flush flush = flush_begin(pass->sync, count);
+    const struct shared_flush flush = flush_begin(pass->sync, MAX(count, count_directories(pass)));
     EACH_ITEM(item, pass) {
         item->flush = flush_kind(flush);
     }
