@@ -146,6 +146,9 @@ echo /Videos >c/.shoal-sync/ignore
 rm -r c/Videos
 echo later >c/later
 wait_for 90 "a later change" is_stored later
+stop c
+watcher c
+all_sync # Its first passes end meanwhile, so no later one reads the rules by chance.
 rm c/.shoal-sync/ignore
 wait_for 90 "a watcher reloads its own rules, and has deleted nothing" [ -f c/Videos/3 ]
 echo :junk >a/.shoalignore

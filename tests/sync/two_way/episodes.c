@@ -42,7 +42,7 @@ static void save_as(size_t side, const char *path, uint64_t content, uint64_t si
                               .is_durable = true};
     (void)snprintf(file.path, sizeof(file.path), "%s", path);
     model_log("a user of %zu saves %s", side, path);
-    user_of(side)->save(&file, false);
+    user_of(side)->save(&file, true);
     oracle_user_changed(side, &e.files);
 }
 
@@ -344,6 +344,9 @@ static void rename_is_local(void) {
         if (one_in(2)) {
             world_cut_power();
         }
+        for (size_t i = 0; i < MANY && one_in(2); i++) {
+            save_as(FOLDER, numbered("many", i), e.contents[i], SIZE);
+        }
         return;
     }
     expect_files(BEN, "moved/", MANY, "a rename has not arrived");
@@ -351,6 +354,24 @@ static void rename_is_local(void) {
     if (folder_bytes_read != bytes_before || disk_count_trashed(0) != 0) {
         model_fail("a renamed file is downloaded, or moved to the trash");
     }
+}
+
+static void edit_in_secret(void) {
+    if (e.calls_left > 0) {
+        e.calls_left = 0;
+        model_now_ns += NS_PER_SECOND;
+        save(BEN, "many/0");
+    }
+}
+
+static void edit_precedes_a_rename(void) {
+    begin("an edit that keeps size and time precedes a local rename", NO_WRITER);
+    const uint64_t time_ns = e.time_ns;
+    share_bulk();
+    rename_files(FOLDER, 1);
+    e.time_ns = time_ns;
+    e.calls_left = 1;
+    (void)world_run_story((struct run_plot){.machine = BEN, .before_steps = edit_in_secret});
 }
 
 static void rename_misses_an_edit(void) {
@@ -373,7 +394,8 @@ void episodes_run_one(void) {
     static void (*const episodes[])(void) = {
         confirmation_travels,  another_loss_stays_held,   later_loss_stays_held, standing_option_confirms_nothing,
         record_is_corrupt,     rules_precede_a_first_run, shared_rule_ends,      own_rule_begins_during_a_run,
-        junk_meets_a_deletion, clutter_differs,           rename_is_local,       rename_misses_an_edit};
+        junk_meets_a_deletion, clutter_differs,           rename_is_local,       rename_misses_an_edit,
+        edit_precedes_a_rename};
     episodes[model_draw(COUNT_OF(episodes))]();
     world_settle();
 }
