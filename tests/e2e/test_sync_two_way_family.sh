@@ -95,7 +95,7 @@ must restore backup "${folder}zip/"
 all_sync
 must rm -r -f "${folder}zip/"
 syncs "it covers no loss of files from a backup" 1 '.held >= 20' b
-head -c 9000000 /dev/zero | must put - "$folder.shoal-sync/confirmed-1"
+head -c 9000000 /dev/zero | must put - "$folder.shoal-sync/._confirmed-1"
 syncs "a record beyond the limit ends no hold" 1 '.held >= 20' b
 warns 'confirmed-1 is not used'
 syncs "the next confirmation replaces it" 0 '.trashed == 20' a --allow-empty
@@ -115,7 +115,7 @@ for i in 1 2 3 4; do echo "$i" >"a/lost/$i"; done
 must sync --two-way a "$folder"
 must rm -r -f "${folder}lost/"
 syncs "a loss without a record" 1 '.held == 5' a
-must put "$e2e/../compat/sync-confirmed-1/confirmed-1" "$folder.shoal-sync/confirmed-1"
+must put "$e2e/../compat/sync-confirmed-1/confirmed-1" "$folder.shoal-sync/._confirmed-1"
 syncs "a record of format 1 confirms it" 0 '.trashed == 4' a
 
 begin plain/edit/
@@ -169,13 +169,12 @@ rm b/.shoal-sync/ignore
 printf ':junk\n*.iso\n' >a/.shoalignore
 all_sync
 
-mkdir -p b/Videos/@eaDir
-touch b/Videos/.DS_Store b/Videos/@eaDir/thumb c/Videos/disk.iso
+touch b/Videos/.DS_Store c/Videos/disk.iso
 rm -r a/Videos
 must sync --two-way a "$folder"
 syncs "junk goes with its directory" 0 '.trashed == 3' b
 holds "the directory stays" [ ! -e b/Videos ]
-holds "junk is not in the trash" [ -n "$(find b/.shoal-sync/trash -name thumb)" ]
+holds "junk is not in the trash" [ -n "$(find b/.shoal-sync/trash -name .DS_Store)" ]
 syncs "another ignored file keeps it" 0 '.trashed == 3' c
 warns 'c/Videos: it was deleted on another machine, but has ignored files here'
 rm c/Videos/disk.iso
@@ -194,6 +193,22 @@ echo /build/1 >b/.shoal-sync/ignore
 must rm -r -f "${folder}build/"
 must sync --two-way b "$folder"
 holds "the second remedy does not help" [ ! -s "$work/stderr" ]
+
+begin plain/odd/
+fill a/Private 1
+mkdir -p a/kept/thesis.tmp a/.shoal-sync
+echo draft >a/kept/thesis.tmp/draft
+echo own >a/kept/own.part
+printf '/Private\n/kept/own.part\n' >a/.shoal-sync/ignore
+echo :junk >rules
+ln -s ../rules a/.shoalignore
+must sync --two-way --include 1 --exclude /kept/thesis.tmp a "$folder"
+warns '.shoalignore is not used: it is a symbolic link'
+holds "an option overrides the rules of the machine" is_not_stored Private/1
+must put rules "$folder.shoalignore"
+must rm -r -f "${folder}kept/"
+syncs "a directory is no junk, nor is a file that another rule ignores" 0 '.trashed == 6' a --allow-empty
+holds "one of them is gone" cat a/kept/thesis.tmp/draft a/kept/own.part >/dev/null
 
 begin plain/clutter/
 mkdir b

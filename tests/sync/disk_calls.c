@@ -213,10 +213,10 @@ REPLACE(int, posix_fallocate, int fd, off_t offset, off_t size) {
 
 REPLACE(int, ftruncate, int fd, off_t size) {
     struct inode *n = file_of(fd)->node;
-    CHECK((uint64_t)size <= size_of(n));
     if (!begin(n, CALL_PLAIN)) {
-        return fail(EIO);
+        return fail(EIO); /* A power cut may have shortened the file. */
     }
+    CHECK((uint64_t)size <= size_of(n));
     n->allocated = MIN(n->allocated, (uint64_t)size);
     n->bytes.size = MIN(n->bytes.size, (size_t)size);
     return 0;

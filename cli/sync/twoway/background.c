@@ -20,7 +20,7 @@ static bool is_bulk(const struct merge_item *item) {
 }
 
 static void add_sizes(struct key_set *sizes, const struct merge_item *item) {
-    for (enum side side = SIDE_LOCAL; side < SIDES && is_bulk(item); side++) {
+    for (enum side side = SIDE_LOCAL; side < SIDES; side++) {
         if (item->entry[side]) {
             key_set_add(sizes, item->entry[side]->size);
         }
@@ -53,7 +53,13 @@ bool background_is_busy(const struct two_way *sync) {
     return false;
 }
 
-void background_list_sizes(const struct two_way *sync, struct key_set *out) {
+void background_list_sizes(const struct two_way_pass *pass, struct key_set *out) {
+    const struct two_way *sync = pass->sync;
+    EACH_ITEM(item, pass) {
+        if (is_bulk(item)) {
+            add_sizes(out, item);
+        }
+    }
     add_all(out, &sync->background.queued_sizes);
     EACH_SLOT(slot, sync) {
         if (*slot) {
@@ -78,10 +84,12 @@ void background_release(struct background *background) {
 
 void background_queue(struct two_way *sync, const struct merge_item *item) {
     (void)entries_add(&sync->background.queue, item_entry(item)->path, false);
-    add_sizes(&sync->background.queued_sizes, item);
+    if (is_bulk(item)) {
+        add_sizes(&sync->background.queued_sizes, item);
+    }
 }
 
-void background_release_queue(const struct two_way_pass *pass) {
+static void release_queue(const struct two_way_pass *pass) {
     struct tree_entries *queue = &pass->sync->background.queue;
     for (size_t i = 0; i < queue->count; i++) {
         pass->hooks.again(pass->hooks.ctx, queue->all[i]->path);
@@ -138,6 +146,29 @@ void background_delay_failed(const struct two_way_pass *pass) {
 
 /* ---- threads ----------------------------------------------------------------------------------------------------- */
 
+/* The last batch leaves its paths to the end of the thread, whose collection needs a further pass. */
+void background_end_batch(struct two_way_pass *pass) {
+    struct key_set claimed = {0};
+    if (!pass->is_background || !background_has_bulk(pass)) {
+        return;
+    }
+    key_set_clear(&pass->claimed_sizes);
+    EACH_ITEM(item, pass) {
+        if (!key_set_has(&pass->claimed, item->key)) {
+            continue;
+        }
+        if (item->state == ITEM_DONE) {
+            pass->hooks.again(pass->hooks.ctx, item_entry(item)->path);
+        } else {
+            key_set_add(&claimed, item->key);
+            add_sizes(&pass->claimed_sizes, item);
+        }
+    }
+    key_set_clear(&pass->claimed);
+    pass->claimed = claimed;
+    release_queue(pass);
+}
+
 static void return_paths(struct two_way_pass *pass) {
     struct background *background = &pass->sync->background;
     EACH_ITEM(item, pass) {
@@ -151,14 +182,14 @@ static void return_paths(struct two_way_pass *pass) {
     }
     end_backoff(&background->light);
     end_backoff(&background->heavy);
-    background_release_queue(pass);
+    release_queue(pass);
 }
 
 static void *background_main(void *ctx) {
     struct two_way_pass *pass = ctx;
     struct two_way *sync = pass->sync;
     CHECK(pthread_mutex_lock(&sync->mutex) == 0);
-    const int exit_code = pass_run_batches(pass); /* The next pass finds what is left. */
+    const int exit_code = pass_run_bulk(pass); /* The next pass finds what is left. */
     pass_tidy(pass);
     report_problems(pass);
     status_end_pass(pass, exit_code);
@@ -227,7 +258,9 @@ static void claim_paths(struct two_way_pass *pass) {
         if (continues && !is_directory) {
             key_set_add(&pass->claimed, item->key);
         }
-        add_sizes(&pass->claimed_sizes, item);
+        if (is_bulk(item)) {
+            add_sizes(&pass->claimed_sizes, item);
+        }
         const bool has_failed_directory = is_directory && (item->state == ITEM_FAILED || item->state == ITEM_STALE);
         if (!continues && item->state != ITEM_DONE && !has_failed_directory) {
             item->state = ITEM_DEFERRED;
@@ -262,7 +295,7 @@ bool background_start(struct two_way_pass *pass) {
         }
     }
     if (!background_is_busy(pass->sync)) {
-        background_release_queue(pass);
+        release_queue(pass);
     }
     return false;
 }

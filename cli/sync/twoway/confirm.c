@@ -2,39 +2,45 @@
 #include "cli/sync/twoway/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/system.h"
 
 #define ATTEMPTS_MAX 4
 #define RECORD_SIZE_MAX (CONFIRMED_HEADER_SIZE + CONFIRMED_KEYS_MAX * sizeof(uint64_t))
 #define ANY_STAMP 0
+#define DELETING_MS 3600000 /* A wrong clock only changes when the keys of a killed run can go. */
 
 int confirm_load(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct stored_record record = {.path = CONFIRMED_PATH, .size_max = RECORD_SIZE_MAX, .stamp = sync->confirmed_stamp};
     TRY(store_read_record(pass, &record));
     if (record.stamp != sync->confirmed_stamp) {
-        key_set_clear(&sync->confirmed);
+        key_set_clear(&sync->confirmed.keys);
         confirmed_decode(&record.content, &sync->confirmed);
         sync->confirmed_stamp = record.stamp;
+    }
+    if (sync->confirmed.deleter == sync->identity || sys_wall_ms() >= record.stored_ms + DELETING_MS) {
+        sync->confirmed.deleter = 0; /* That run was killed. */
     }
     buf_release(&record.content);
     return CLI_DONE;
 }
 
 /* Held paths have no marks, so a partial pass lacks them. */
-int confirm_end_holds(struct two_way_pass *pass) {
-    if (!entries_find(&pass->up.destination, CONFIRMED_PATH, false)) {
-        return CLI_DONE;
+void confirm_begin(struct two_way_pass *pass) {
+    pass->confirmed_stamp = pass->sync->confirmed_stamp;
+    if (!entries_find(&pass->up.destination, CONFIRMED_PATH, false) || confirm_load(pass) != CLI_DONE) {
+        return;
     }
-    TRY(confirm_load(pass));
-    const bool has_released = !pass->merge.options.restores_held && confirmed_release(&pass->merge);
-    if (has_released && pass->up.is_partial) {
-        pass->hooks.again(pass->hooks.ctx, "");
+    if (pass->up.is_partial && confirmed_covers_holds(&pass->merge)) {
+        pass_repeat_whole(pass);
     }
-    return CLI_DONE;
+    if (!pass->merge.options.restores_held) {
+        confirmed_release(&pass->merge);
+    }
 }
 
 /* Adds or drops the keys, if the record still has that stamp. Returns a status of libshoal. */
-static int rewrite(struct two_way_pass *pass, struct key_set *keys, bool adds, uint64_t stamp) {
+static int rewrite(struct two_way_pass *pass, struct confirmations *change, bool adds, uint64_t stamp) {
     struct stored_record record = {.path = CONFIRMED_PATH, .size_max = RECORD_SIZE_MAX};
     struct buf content;
     int rc = SHOAL_ERR_PRECONDITION;
@@ -43,7 +49,7 @@ static int rewrite(struct two_way_pass *pass, struct key_set *keys, bool adds, u
     }
     buf_init(&content, RECORD_SIZE_MAX);
     if (stamp == ANY_STAMP || stamp == record.stamp) {
-        confirmed_rewrite(&record.content, keys, adds, &content);
+        confirmed_rewrite(&record.content, change, adds, &content);
         CHECK(content.error == 0);
         rc = store_replace_record(pass, &record, &content);
     }
@@ -52,20 +58,26 @@ static int rewrite(struct two_way_pass *pass, struct key_set *keys, bool adds, u
     return rc;
 }
 
-int confirm_share(struct two_way_pass *pass, struct key_set *keys) {
-    int rc = keys->count > 0 ? SHOAL_ERR_PRECONDITION : 0;
+int confirm_share(struct two_way_pass *pass, struct confirmations *given) {
+    int rc = given->keys.count > 0 ? SHOAL_ERR_PRECONDITION : 0;
     for (int attempt = 0; attempt < ATTEMPTS_MAX && rc == SHOAL_ERR_PRECONDITION; attempt++) {
-        rc = rewrite(pass, keys, true, ANY_STAMP);
+        rc = rewrite(pass, given, true, ANY_STAMP);
     }
     return rc;
 }
 
-/* A newer record may confirm deletions that have followed the listing. Each whole pass of each machine tries again. */
+/* A file has returned only if it was listed after its deletion had ended. So the record must be older than the
+ * listing. If this fails, each whole pass of each machine tries again. */
 void confirm_drop_returned(struct two_way_pass *pass) {
-    struct key_set keys = {0};
-    confirmed_find_returned(&pass->merge, &pass->up.destination, &keys);
-    if (keys.count > 0) {
-        (void)rewrite(pass, &keys, false, pass->sync->confirmed_stamp);
+    const struct two_way *sync = pass->sync;
+    struct confirmations returned = {0};
+    if (sync->confirmed.deleter == 0) {
+        confirmed_find_returned(&pass->merge, &pass->up.destination, &returned.keys);
     }
-    key_set_clear(&keys);
+    if (returned.keys.count > 0 && pass->confirmed_stamp != sync->confirmed_stamp) {
+        pass_repeat_whole(pass);
+    } else if (returned.keys.count > 0) {
+        (void)rewrite(pass, &returned, false, sync->confirmed_stamp);
+    }
+    key_set_clear(&returned.keys);
 }

@@ -15,7 +15,7 @@ struct deletion {
     struct merge_item *item;
     /* Only the first deletion with a content has these two. */
     size_t moved;  /* of those deletions */
-    size_t doomed; /* files with it that the census counts, but that either side loses */
+    size_t doomed; /* files with it that the census counts, but that explain no deletion */
     bool is_moved, was_held;
     bool is_confirmed; /* on another machine, so it is no accident */
 };
@@ -34,6 +34,7 @@ struct judgement {
     uint64_t losses, moves;
     uint64_t counted_losses; /* without clutter */
     uint64_t confirmed;      /* These are no losses, but --max-delete counts them. */
+    uint64_t early;          /* deletions that wait, and count as left meanwhile */
     bool ends_hold;          /* a loss was held until now */
     bool is_blind;           /* any file may have moved into an unreadable directory of the other side */
 };
@@ -56,7 +57,7 @@ static void collect(struct judgement *j) {
         if (is_deletion(item) && item->step == j->step) {
             CHECK(rows_get(m->base, item->key, item_entry(item)->path, &row));
             const bool is_confirmed =
-                j->step == STEP_TRASH && key_set_has(m->confirmed, confirmed_key(item->key, &row));
+                j->step == STEP_TRASH && key_set_has(&m->confirmed->keys, confirmed_key(item->key, &row));
             j->deletions[j->count++] = (struct deletion){.content = census_content_key(&row.digest),
                                                          .time_ns = row.time_ns[other_side(step_target(j->step))],
                                                          .item = item,
@@ -118,6 +119,12 @@ static void note_rows(struct judgement *j) {
             first->doomed++;
         }
         j->left -= accident_counts(path);
+    }
+    for (const struct merge_item *item = merge_first(m); j->step == STEP_TRASH && item != merge_end(m); item++) {
+        struct deletion *first = item->source ? find_content(j, census_content_key(&item_entry(item)->digest)) : NULL;
+        if (first && item->state == ITEM_DONE) {
+            first->doomed++; /* It has explained the deletion of its source. */
+        }
     }
     for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
         if (d == find_content(j, d->content)) {
@@ -199,6 +206,20 @@ static bool is_early(struct judgement *j, const struct deletion *d, struct key_s
            key_set_has(busy_sizes, size);
 }
 
+/* A machine that was asleep also sees the deletions that preceded a confirmation. Those only count against the tree
+ * of their time. Any later ones have taken files that the confirmation had left. */
+static bool takes_most(const struct judgement *j, uint64_t lost, uint64_t left) {
+    if (j->confirmed == 0) {
+        return accident_takes_most(lost, left);
+    }
+    const uint64_t lost_later = MIN(lost, saturating_sub(j->merge->confirmed->left, left));
+    return accident_takes_most(lost, left + j->confirmed) || accident_takes_most(lost_later, left);
+}
+
+static bool takes_all(const struct judgement *j) {
+    return j->left == 0 && (j->confirmed == 0 || j->merge->confirmed->left > 0);
+}
+
 /* Temporary files come and go, and a move is no loss. So both the losses and the shrinking of the tree must be large.
  */
 static bool is_accident(const struct judgement *j, struct loss_memory *memory, uint64_t now_ms) {
@@ -215,9 +236,19 @@ static bool is_accident(const struct judgement *j, struct loss_memory *memory, u
         return false;
     }
     const bool may_be_lost = j->merge->may_hide_losses && j->step == STEP_TRASH;
-    const bool are_most = j->counted_losses > 0 && accident_takes_most(lost, old_left);
+    const bool are_most = j->counted_losses > 0 && takes_most(j, lost, old_left);
     const bool judges_share = options->holds || options->allows_empty;
-    return j->left == 0 || (judges_share && (are_most || may_be_lost));
+    return takes_all(j) || (judges_share && (are_most || may_be_lost));
+}
+
+/* The bulk may bring moved files or new ones, so only its end shows whether these losses are an accident. */
+static bool must_await_bulk(const struct judgement *j, const struct key_set *busy_sizes) {
+    const struct merge_options *options = &j->merge->options;
+    const uint64_t left = j->left - j->early;
+    if (busy_sizes->count == 0 || options->allows_empty) {
+        return false;
+    }
+    return left == 0 || (options->holds && takes_most(j, j->counted_losses + j->early, left));
 }
 
 static void hold(struct judgement *j, struct merge_item *item) {
@@ -263,6 +294,7 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
         if (is_early(j, d, busy_sizes)) {
             d->item->step = STEP_WAIT;
             j->left++;
+            j->early++;
         } else if (d->is_moved) {
             continue;
         } else if (d->is_confirmed) {
@@ -276,18 +308,25 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
         }
     }
 
-    const bool seems_accident = is_accident(j, memory, now_ms);
+    const bool waits = must_await_bulk(j, busy_sizes);
+    const bool seems_accident = !waits && is_accident(j, memory, now_ms);
     if (m->options.allows_empty) {
         m->is_confirming[step_target(j->step)] = j->ends_hold || (seems_accident && m->options.is_decision);
+        m->left = j->left;
         return;
     }
-    if (!seems_accident) {
+    if (!waits && !seems_accident) {
         return;
     }
-    memory->was_held = true;
+    memory->was_held |= seems_accident;
     j->losses = 0;
     for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
-        if (!d->is_moved && !d->is_confirmed && d->item->step == j->step) {
+        if (d->is_moved || d->is_confirmed || d->item->step != j->step) {
+            continue;
+        }
+        if (waits) {
+            d->item->step = STEP_WAIT;
+        } else {
             hold(j, d->item);
         }
     }

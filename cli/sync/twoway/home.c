@@ -22,7 +22,7 @@
 
 #define LOCK_WAIT_MS 10000
 #define LOCK_RETRY_MS 50
-#define ALLOW_EMPTY_KEY 1 /* of an empty row of BASE_FOLDER, which release 0.8.0 ignores */
+#define REFUSED_EMPTY_KEY 1 /* of an empty row of BASE_FOLDER, which release 0.8.0 ignores */
 
 static const char *root_of(const struct two_way *sync) {
     return sync->params.directory->root;
@@ -62,15 +62,15 @@ void home_adopt_copy(struct two_way *sync) {
     put_head(sync);
 }
 
-bool home_has_allowed_empty(const struct two_way *sync) {
-    return base_has(&sync->base, BASE_FOLDER, ALLOW_EMPTY_KEY);
+bool home_has_refused_empty(const struct two_way *sync) {
+    return base_has(&sync->base, BASE_FOLDER, REFUSED_EMPTY_KEY);
 }
 
 int home_note_allow_empty(struct two_way *sync) {
-    if (sync->params.options->plan.allow_empty) {
-        base_put(&sync->base, BASE_FOLDER, ALLOW_EMPTY_KEY, "", 0);
+    if (!sync->params.options->plan.allow_empty) {
+        base_put(&sync->base, BASE_FOLDER, REFUSED_EMPTY_KEY, "", 0);
     } else {
-        base_drop(&sync->base, BASE_FOLDER, ALLOW_EMPTY_KEY);
+        base_drop(&sync->base, BASE_FOLDER, REFUSED_EMPTY_KEY);
     }
     return home_save(sync);
 }

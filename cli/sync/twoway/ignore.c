@@ -1,5 +1,5 @@
-/* Keeps the filter of a sync current. Its options decide first, and then any of three files may ignore a path: that of
- * this machine, the shared one, and a stored version of the shared one that has not arrived yet. */
+/* Keeps the filter of a sync current. This machine's file decides first, and then the options. After those, any version
+ * of the shared file may ignore a path: the local one, a stored one that has not arrived, and the conflict copies. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,27 +8,36 @@
 #include "cli/sync/twoway/internal.h"
 #include "cli/tree/disk/live_files.h"
 #include "cli/tree/list/filter_file.h"
+#include "cli/tree/list/scan.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "crypto/prefix.h"
 #include "node/base/codec.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 #include "node/text/text.h"
 
 #define TEXT_SIZE_MAX 65536
+#define SHARED_RULES_MAX 1000 /* Each costs time for every path, on every machine. */
 #define READ_SIZE 4096
+#define OPEN_FLAGS (O_RDONLY | O_NONBLOCK | O_NOCTTY)
+#define LISTINGS_MAX 4
+#define CONFLICT_START IGNORE_SHARED_PATH ".conflict-"
 
-static const char *const paths[RULE_FILES] = {
-    [RULES_OWN] = IGNORE_OWN_PATH, [RULES_SHARED] = IGNORE_SHARED_PATH, [RULES_STORED] = IGNORE_SHARED_PATH};
+/* A filter tells its files apart by these addresses. */
+static const char paths[RULE_FILES][sizeof(CONFLICT_START "*")] = {[RULES_OWN] = IGNORE_OWN_PATH,
+                                                                   [RULES_SHARED] = IGNORE_SHARED_PATH,
+                                                                   [RULES_STORED] = IGNORE_SHARED_PATH,
+                                                                   [RULES_CONFLICTING] = CONFLICT_START "*"};
 
 /* ---- rules ------------------------------------------------------------------------------------------------------- */
 
 struct ignore_rules {
     unsigned users;
     struct filter files[RULE_FILES];
-    struct filter exemption;                         /* The shared file travels, whatever the files say. */
-    struct filter filter;                            /* It borrows the rules of the options, and of those. */
-    char names[RULE_FILES][sizeof(IGNORE_OWN_PATH)]; /* A filter tells its files apart by these addresses. */
+    struct filter exemption; /* The shared file does not ignore itself. */
+    struct filter filter;    /* It borrows the rules of the options, and of those. */
 };
 
 void ignore_drop(struct ignore_rules *rules) {
@@ -72,6 +81,10 @@ static int compile_file(const struct two_way *sync, enum rule_file file, struct 
     if (bytes->error != 0) {
         return report_mistake(sync, file, "", "the file is larger than 64 KiB");
     }
+    if (file == RULES_SHARED && sync->ignore.shared_error != 0) {
+        const int error = sync->ignore.shared_error;
+        return report_mistake(sync, file, "", error == ELOOP ? "it is a symbolic link" : strerror(error));
+    }
     if (bytes->size == 0) {
         return CLI_DONE;
     }
@@ -81,13 +94,16 @@ static int compile_file(const struct two_way *sync, enum rule_file file, struct 
     }
     int exit_code = CLI_DONE;
     rules->files[file].reads_as_windows = sync->params.options->filter.reads_as_windows;
-    (void)snprintf(rules->names[file], sizeof(rules->names[file]), "%s", paths[file]);
-    if (!filter_file_add(&rules->files[file], rules->names[file], text.bytes, &refused)) {
+    if (!filter_file_add(&rules->files[file], paths[file], text.bytes, &refused)) {
         char place[sizeof(":") + 3 * sizeof(refused.line)];
         (void)snprintf(place, sizeof(place), ":%zu", refused.line);
         exit_code = report_mistake(sync, file, place, refused.cause);
     }
     text_release(&text);
+    if (file != RULES_OWN && rules->files[file].count > SHARED_RULES_MAX) {
+        filter_release(&rules->files[file]);
+        return report_mistake(sync, file, "", "it has more than 1,000 patterns");
+    }
     return exit_code;
 }
 
@@ -98,12 +114,13 @@ static int compile(const struct two_way *sync, struct ignore_rules *rules) {
         TRY(compile_file(sync, file, rules));
         count += rules->files[file].count;
     }
-    if (count > 0) {
+    if (count > rules->files[RULES_OWN].count) {
         CHECK(filter_add(&rules->exemption, FILTER_INCLUDE, "/" IGNORE_SHARED_PATH, NULL) == 0);
     }
+    borrow_rules(&rules->filter, &rules->files[RULES_OWN]);
     borrow_rules(&rules->filter, options);
     borrow_rules(&rules->filter, &rules->exemption);
-    for (enum rule_file file = 0; file < RULE_FILES; file++) {
+    for (enum rule_file file = RULES_SHARED; file < RULE_FILES; file++) {
         borrow_rules(&rules->filter, &rules->files[file]);
     }
     return CLI_DONE;
@@ -119,15 +136,17 @@ static uint64_t hash_text(const struct buf *text) {
 }
 
 /* It stays the same when the stored text arrives in a directory that had none. */
-static uint64_t fingerprint_of(const struct buf texts[RULE_FILES]) {
+static uint64_t fingerprint_of(const struct ignore_state *state) {
+    const struct buf *texts = state->texts;
     const uint64_t shared = hash_text(&texts[RULES_SHARED]), stored = hash_text(&texts[RULES_STORED]);
-    return 2 * hash_text(&texts[RULES_OWN]) + shared + (stored != shared ? stored : 0);
+    const uint64_t others = 2 * hash_text(&texts[RULES_OWN]) + 3 * hash_text(&texts[RULES_CONFLICTING]);
+    return others + shared + (stored != shared ? stored : 0) + (uint64_t)state->shared_error;
 }
 
 /* A new generation ends the passes that have listed with the old rules, so that they write no unmarked row. */
 static int replace_rules(struct two_way *sync) {
     struct ignore_state *state = &sync->ignore;
-    const uint64_t fingerprint = fingerprint_of(state->texts);
+    const uint64_t fingerprint = fingerprint_of(state);
     if (state->rules && fingerprint == state->fingerprint) {
         return CLI_DONE;
     }
@@ -147,56 +166,56 @@ static int replace_rules(struct two_way *sync) {
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
-/* Returns an errno. */
+/* Appends the file, and closes it. `fd` may be the -1 of a failed open. Returns an errno, but 0 for a missing file. */
 static int read_text(int fd, struct buf *out) {
     uint8_t bytes[READ_SIZE];
     struct stat st;
-    ssize_t size = 0;
-    if (fstat(fd, &st) != 0) {
-        return errno;
+    ssize_t size = fd >= 0 && fstat(fd, &st) == 0 ? 1 : -1;
+    if (size > 0 && !S_ISREG(st.st_mode)) {
+        errno = EISDIR;
+        size = -1;
     }
-    if (!S_ISREG(st.st_mode)) {
-        return EISDIR;
+    while (size > 0 && out->error == 0) {
+        size = read(fd, bytes, sizeof(bytes));
+        buf_append(out, bytes, (size_t)MAX(size, 0));
     }
-    while (out->error == 0 && (size = read(fd, bytes, sizeof(bytes))) > 0) {
-        buf_append(out, bytes, (size_t)size);
-    }
-    return size < 0 ? errno : 0;
+    const int error = size < 0 ? errno : 0;
+    sys_close(fd);
+    return error == ENOENT || error == ENOTDIR ? 0 : error;
 }
 
-/* Another member can make the shared file a link, a directory or unreadable. That must stop no sync. */
-static bool counts_as_missing(enum rule_file file, int error) {
-    if (error == ENOENT || error == ENOTDIR) {
-        return true;
-    }
-    return file == RULES_SHARED && (error == ELOOP || error == EISDIR || error == EACCES);
-}
-
-static int read_file(struct two_way_pass *pass, enum rule_file file) {
-    struct two_way *sync = pass->sync;
+static struct buf *empty_text(struct two_way *sync, enum rule_file file) {
     struct buf *text = &sync->ignore.texts[file];
-    const int flags = O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
     buf_release(text);
     buf_init(text, TEXT_SIZE_MAX);
-    if (sync->root < 0) {
+    return text;
+}
+
+static int read_own(struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
+    struct buf *text = empty_text(sync, RULES_OWN);
+    (void)ignore_poll(sync);
+    const int error = read_text(openat(sync->root, IGNORE_OWN_PATH, OPEN_FLAGS | O_CLOEXEC), text);
+    return error == 0 ? CLI_DONE : transfer_error(&pass->up, pass->up.from, IGNORE_OWN_PATH, strerror(error));
+}
+
+/* Another member can make a shared file a link, a directory or unreadable. That must stop no sync. */
+static int read_shared(struct two_way_pass *pass, const char *name, struct buf *text, int *ret_error) {
+    *ret_error = read_text(safe_open(pass->sync->root, name, OPEN_FLAGS), text);
+    if (*ret_error == 0 || *ret_error == ELOOP || *ret_error == EISDIR || *ret_error == EACCES) {
         return CLI_DONE;
     }
-    const int fd =
-        file == RULES_OWN ? openat(sync->root, paths[file], flags) : safe_open(sync->root, paths[file], flags);
-    const int error = fd < 0 ? errno : read_text(fd, text);
-    sys_close(fd);
-    if (error == 0 || counts_as_missing(file, error)) {
-        return CLI_DONE;
-    }
-    return transfer_error(&pass->up, pass->up.from, paths[file], strerror(error));
+    return transfer_error(&pass->up, pass->up.from, name, strerror(*ret_error));
 }
 
 /* The marks must last, even if the swarm is unreachable. */
-int ignore_refresh(struct two_way_pass *pass) {
+static int refresh(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct ignore_state *state = &sync->ignore;
-    TRY(read_file(pass, RULES_OWN));
-    TRY(read_file(pass, RULES_SHARED));
+    if (sync->root >= 0) {
+        TRY(read_own(pass));
+        TRY(read_shared(pass, IGNORE_SHARED_PATH, empty_text(sync, RULES_SHARED), &state->shared_error));
+    }
     TRY(replace_rules(sync));
     if (state->marked_generation != sync->generation) {
         unseen_mark_excluded(&sync->base, &state->rules->filter);
@@ -205,8 +224,30 @@ int ignore_refresh(struct two_way_pass *pass) {
     return home_save(sync);
 }
 
-void ignore_forget_stored(struct two_way *sync) {
-    buf_release(&sync->ignore.texts[RULES_STORED]);
+static bool lists_conflict_copy(const struct two_way_pass *pass) {
+    const struct tree_entries *marked = &pass->scope.paths;
+    const size_t at = entries_position(marked, CONFLICT_START, true);
+    return !pass->up.is_partial || (at < marked->count && starts_with(marked->all[at]->path, CONFLICT_START));
+}
+
+/* A rule that has lost a conflict may protect private files, so it holds until a user deletes that copy. */
+static int read_conflict_copies(struct two_way_pass *pass) {
+    struct tree_entries names = {0};
+    struct buf *text = empty_text(pass->sync, RULES_CONFLICTING);
+    int error = scan_names(pass->sync->root, &names);
+    int exit_code = error == 0 ? CLI_DONE : transfer_error(&pass->up, pass->up.from, "", strerror(error));
+    for (size_t i = 0; i < names.count && exit_code == CLI_DONE; i++) {
+        if (starts_with(names.all[i]->path, CONFLICT_START)) {
+            exit_code = read_shared(pass, names.all[i]->path, text, &error);
+            buf_append(text, "\n", 1);
+        }
+    }
+    entries_release(&names);
+    return exit_code;
+}
+
+static void forget_stored(struct two_way *sync) {
+    (void)empty_text(sync, RULES_STORED);
     sync->ignore.stored_stamp = 0;
 }
 
@@ -222,14 +263,11 @@ static const struct tree_entry *find_new_version(const struct two_way_pass *pass
     return has_row && row.stamp[SIDE_STORED] == stamp_of_stored(stamp_of_version(&stored->version)) ? NULL : stored;
 }
 
-int ignore_read_stored(struct two_way_pass *pass) {
+static int read_stored_version(struct two_way_pass *pass) {
     struct ignore_state *state = &pass->sync->ignore;
-    if (pass->up.is_partial && !entries_find(&pass->scope.paths, IGNORE_SHARED_PATH, true)) {
-        return CLI_DONE;
-    }
     const struct tree_entry *stored = find_new_version(pass);
     if (!stored) {
-        ignore_forget_stored(pass->sync);
+        forget_stored(pass->sync);
         return CLI_DONE;
     }
     if (state->stored_stamp == stamp_of_stored(stamp_of_version(&stored->version))) {
@@ -237,10 +275,20 @@ int ignore_read_stored(struct two_way_pass *pass) {
     }
     struct stored_record record = {.path = IGNORE_SHARED_PATH, .size_max = TEXT_SIZE_MAX};
     TRY(store_read_record(pass, &record));
-    ignore_forget_stored(pass->sync);
+    forget_stored(pass->sync);
     state->texts[RULES_STORED] = record.content;
     state->stored_stamp = record.stamp;
     return CLI_DONE;
+}
+
+bool ignore_poll(struct two_way *sync) {
+    char path[2 * PATH_MAX];
+    struct stat st;
+    (void)snprintf(path, sizeof(path), "%s/" IGNORE_OWN_PATH, sync->params.directory->root);
+    const uint64_t stamp = fstatat(AT_FDCWD, path, &st, 0) == 0 ? read_stamp(&(const struct volume){0}, &st) : 0;
+    const bool has_changed = stamp != sync->ignore.polled_stamp;
+    sync->ignore.polled_stamp = stamp;
+    return has_changed;
 }
 
 void ignore_release(struct ignore_state *state) {
@@ -252,54 +300,91 @@ void ignore_release(struct ignore_state *state) {
 
 /* ---- for passes -------------------------------------------------------------------------------------------------- */
 
-bool ignore_adopt(struct two_way_pass *pass) {
+static void adopt(struct two_way_pass *pass) {
     struct ignore_rules *rules = pass->sync->ignore.rules;
-    if (pass->rules == rules) {
-        return false;
-    }
+    rules->users++;
     ignore_drop(pass->rules);
     pass->rules = rules;
-    rules->users++;
     pass->up_options.filter = pass->down_options.filter = rules->filter;
-    return true;
+}
+
+/* Other rules may concern any path. */
+static int update(struct two_way_pass *pass, bool can_list_again) {
+    const uint64_t fingerprint = pass->sync->ignore.fingerprint;
+    const int exit_code = refresh(pass);
+    if (fingerprint != pass->sync->ignore.fingerprint && !(can_list_again && scope_is_whole(&pass->scope))) {
+        pass_repeat_whole(pass);
+    }
+    return exit_code;
+}
+
+int ignore_begin(struct two_way_pass *pass) {
+    TRY(update(pass, true));
+    adopt(pass);
+    return CLI_DONE;
+}
+
+/* A second look at the local files also reveals one that was half written. */
+int ignore_list(struct two_way_pass *pass) {
+    for (int attempt = 0; attempt < LISTINGS_MAX; attempt++) {
+        TRY(read_listings(pass));
+        if (!pass->up.is_partial || entries_find(&pass->scope.paths, IGNORE_SHARED_PATH, true)) {
+            TRY(read_stored_version(pass));
+        }
+        if (lists_conflict_copy(pass)) {
+            TRY(read_conflict_copies(pass));
+        }
+        TRY(update(pass, true));
+        if (pass->rules == pass->sync->ignore.rules) {
+            return CLI_DONE;
+        }
+        adopt(pass);
+    }
+    cli_error("sync: the ignore rules of %s keep changing; retry", pass->up.from);
+    return CLI_FAILED;
+}
+
+/* The stored version still counts if the directory has it, but cannot read it. */
+int ignore_review(struct two_way_pass *pass) {
+    const uint64_t key = rows_key((struct row_path){IGNORE_SHARED_PATH, false});
+    EACH_ITEM(item, pass) {
+        if (item->key != key || item->state != ITEM_DONE) {
+            continue;
+        }
+        if (item->step == STEP_SET_ASIDE) {
+            TRY(read_conflict_copies(pass));
+        } else if (step_deletes(item->step) || pass->sync->ignore.shared_error == 0) {
+            forget_stored(pass->sync);
+        }
+    }
+    return update(pass, false);
 }
 
 struct filter *ignore_filter(const struct two_way *sync) {
     return sync->ignore.rules ? &sync->ignore.rules->filter : &sync->params.options->filter;
 }
 
-/* A path that the options exclude is never deleted, whatever it is. */
-static bool is_junk(const struct two_way_pass *pass, struct row_path path) {
+/* Any other rule keeps a file, also one that could be junk. So does an option. */
+static bool is_only_junk(const struct two_way_pass *pass, const char *path) {
     const struct filter *filter = &pass->rules->filter;
-    if (filter_judge(&pass->sync->params.options->filter, path.path, path.is_directory) != FILTER_TAKEN) {
-        return false;
-    }
+    bool is_junk = false;
     for (const struct filter_rule *rule = filter->rules; rule < filter->rules + filter->count; rule++) {
-        if (rule->is_junk && filter_rule_applies(rule, path.path)) {
-            return true;
+        const bool applies = rule->kind == FILTER_EXCLUDE && filter_rule_applies(rule, path);
+        if (applies && !rule->is_junk) {
+            return false;
         }
+        is_junk |= applies;
     }
-    return false;
+    return is_junk && filter_judge(&pass->sync->params.options->filter, path, false) == FILTER_TAKEN;
 }
 
+/* A directory may have anything in it, even a mounted disk. */
 void ignore_find_junk(struct two_way_pass *pass) {
     EACH_ITEM(item, pass) {
         const struct tree_entry *local = item->entry[SIDE_LOCAL];
         const bool may_lose_directory = item->parent->state == ITEM_NEW && !item->parent->entry[SIDE_STORED];
-        if (!item->is_ignored || !may_lose_directory || local->is_mount || !is_junk(pass, item_path(item))) {
-            continue;
+        if (item->is_ignored && may_lose_directory && !local->is_directory && is_only_junk(pass, local->path)) {
+            item->is_junk = live_find_writer(pass->sync->root, local->path) != WRITER_PRESENT;
         }
-        item->is_junk =
-            !S_ISREG(local->metadata.mode) || live_find_writer(pass->sync->root, local->path) != WRITER_PRESENT;
     }
-}
-
-bool ignore_poll(struct two_way *sync) {
-    char path[2 * PATH_MAX];
-    struct stat st;
-    (void)snprintf(path, sizeof(path), "%s/" IGNORE_OWN_PATH, sync->params.directory->root);
-    const uint64_t stamp = fstatat(AT_FDCWD, path, &st, 0) == 0 ? read_stamp(&(const struct volume){0}, &st) : 0;
-    const bool has_changed = stamp != sync->ignore.polled_stamp;
-    sync->ignore.polled_stamp = stamp;
-    return has_changed;
 }

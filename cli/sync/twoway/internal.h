@@ -11,7 +11,8 @@
 #define HOME_BASE "base"
 #define HOME_SWAP "swap" /* files on their way into or out of the tree */
 #define HOME_TRASH "trash"
-#define CONFIRMED_PATH TWO_WAY_HOME "/confirmed-1" /* in the folder */
+/* In the folder. Its name is clutter, so that no release takes it for the last file of a source. */
+#define CONFIRMED_PATH TWO_WAY_HOME "/._confirmed-1"
 #define IGNORE_SHARED_PATH ".shoalignore"
 #define IGNORE_OWN_PATH TWO_WAY_HOME "/ignore"
 #define SLOT_NAME_SIZE 64
@@ -22,10 +23,11 @@ struct two_way_counts {
     uint64_t unchanged, held, skipped, failed, passes;
 };
 
-enum rule_file { RULES_OWN, RULES_SHARED, RULES_STORED, RULE_FILES };
+enum rule_file { RULES_OWN, RULES_SHARED, RULES_STORED, RULES_CONFLICTING, RULE_FILES };
 
 struct ignore_state {
     struct buf texts[RULE_FILES];
+    int shared_error;           /* why the shared file is not read, although it exists */
     struct ignore_rules *rules; /* compiled from the texts with this fingerprint; NULL before the first pass */
     uint64_t fingerprint;
     uint64_t marked_generation; /* of the base whose rows have the marks for those rules */
@@ -65,10 +67,10 @@ struct two_way {
     struct sync_base base;
     struct volume volume;
 
-    uint64_t generation; /* of the base; it changes with each doubt, and with the ignore rules */
+    _Atomic uint64_t generation; /* of the base; it changes with each doubt, and with the ignore rules */
     struct ignore_state ignore;
     struct loss_memory memory[SIDES];
-    struct key_set confirmed; /* from the record with this stamp */
+    struct confirmations confirmed; /* from the record with this stamp */
     uint64_t confirmed_stamp;
     bool is_decision; /* see merge_options */
     struct background background;
@@ -94,6 +96,7 @@ struct two_way_pass {
     struct reuse_index reusable;
     struct merge merge;
     uint64_t generation;
+    uint64_t confirmed_stamp; /* of the record that the sync had before the listings */
     bool is_entered, is_background, must_repeat, has_steps;
     struct two_way_counts counts;
     /* In the background: */
@@ -112,16 +115,15 @@ int home_save(struct two_way *sync);
 void home_leave(struct two_way *sync);
 void home_doubt(struct two_way *sync, const char *cause);
 void home_adopt_copy(struct two_way *sync); /* once it has a bookmark of its own */
-/* Whether the last complete single run had --allow-empty. */
-bool home_has_allowed_empty(const struct two_way *sync);
+/* Whether the last run has lacked --allow-empty. If not, that option may be a standing one. */
+bool home_has_refused_empty(const struct two_way *sync);
 int home_note_allow_empty(struct two_way *sync);
 int home_lock_watcher(struct two_way *sync);
 
 /* ignore.c */
-int ignore_refresh(struct two_way_pass *pass);     /* reads the local files, and marks the rows that are ignored */
-int ignore_read_stored(struct two_way_pass *pass); /* after the listings; it takes effect with the next refresh */
-void ignore_forget_stored(struct two_way *sync);
-bool ignore_adopt(struct two_way_pass *pass); /* Gives it the present rules. Returns whether it had others. */
+int ignore_begin(struct two_way_pass *pass);  /* gives it the rules of the local files, and marks the ignored rows */
+int ignore_list(struct two_way_pass *pass);   /* read_listings, until the rules that they reveal are its own */
+int ignore_review(struct two_way_pass *pass); /* After other rules, the pass no longer has its own base. */
 void ignore_find_junk(struct two_way_pass *pass);
 struct filter *ignore_filter(const struct two_way *sync);
 bool ignore_poll(struct two_way *sync); /* whether this machine's file has changed since the last call */
@@ -129,10 +131,10 @@ void ignore_drop(struct ignore_rules *rules);
 void ignore_release(struct ignore_state *state);
 
 /* confirm.c */
-int confirm_load(struct two_way_pass *pass); /* into `confirmed` */
-int confirm_end_holds(struct two_way_pass *pass);
-int confirm_share(struct two_way_pass *pass, struct key_set *keys); /* returns a status of libshoal */
-void confirm_drop_returned(struct two_way_pass *pass);              /* before the next confirm_load */
+int confirm_load(struct two_way_pass *pass);                               /* into `confirmed` */
+void confirm_begin(struct two_way_pass *pass);                             /* after the listings */
+int confirm_share(struct two_way_pass *pass, struct confirmations *given); /* returns a status of libshoal */
+void confirm_drop_returned(struct two_way_pass *pass);                     /* before the next confirm_load */
 
 /* evidence.c. `connections` is shoal_connections from before the listing or the puts. */
 int evidence_check(struct two_way_pass *pass, uint64_t connections);
@@ -142,11 +144,13 @@ bool evidence_covers_puts(struct two_way_pass *pass, uint64_t connections);
 struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hooks);
 /* If not, another pass has emptied the base or changed the rules since its listings. */
 bool pass_has_own_base(const struct two_way_pass *pass);
+void pass_repeat_whole(struct two_way_pass *pass); /* requests a further pass */
 int pass_begin(struct two_way_pass *pass);
-/* One of these three follows. They copy all files; only a few small ones; or the local saves, the smallest first. */
+/* One of these three follows. They copy all files; only a few small ones; or the local saves. */
 int pass_run_batches(struct two_way_pass *pass);
 int pass_run_foreground(struct two_way_pass *pass);
 int pass_run_saves(struct two_way_pass *pass);
+int pass_run_bulk(struct two_way_pass *pass); /* the rest, in the background */
 int pass_run_deletions(struct two_way_pass *pass);
 void pass_tidy(struct two_way_pass *pass);   /* the trash and the spare space, after its last step */
 void pass_shrink(struct two_way_pass *pass); /* to the items that its claimed files need */
@@ -163,13 +167,14 @@ void pass_note_copies(const struct two_way_pass *pass); /* for a watcher's `copi
 /* background.c */
 bool background_has_claimed(const struct two_way *sync, uint64_t key);
 bool background_is_busy(const struct two_way *sync);
-void background_list_sizes(const struct two_way *sync, struct key_set *out); /* of the files that it has yet to copy */
+void background_list_sizes(const struct two_way_pass *pass,
+                           struct key_set *out); /* of the files that it has yet to copy */
 void background_delay_failed(const struct two_way_pass *pass);
 bool background_has_bulk(const struct two_way_pass *pass);
 /* Takes over a pass that has bulk. Returns false if it has only queued those paths, and the caller keeps the pass. */
 bool background_start(struct two_way_pass *pass);
 void background_queue(struct two_way *sync, const struct merge_item *item);
-void background_release_queue(const struct two_way_pass *pass);
+void background_end_batch(struct two_way_pass *pass); /* returns the paths that it no longer needs, and the queue */
 void background_collect(struct two_way *sync, struct tree_counts *counts); /* the passes that have ended */
 void background_wait(struct two_way *sync);                                /* without the mutex */
 void background_release(struct background *background);
@@ -206,6 +211,7 @@ struct stored_record {
     size_t size_max;
     uint64_t stamp; /* The content of this version is not read again. It becomes 0 if the file is missing. */
     struct shoal_version version;
+    uint64_t stored_ms;
     struct buf content; /* The caller releases it. It is empty after an error. */
 };
 /* It fails only if a retry may succeed. A record that can never be read counts as empty, with a warning. */

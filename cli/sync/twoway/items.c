@@ -435,7 +435,8 @@ static bool is_edit(const struct merge_item *item) {
 }
 
 /* Edits have limits of their own, so that no crowd of new files takes them along. */
-void merge_admit_small(struct merge *m, struct batch_limits limits) {
+bool merge_admit_small(struct merge *m, struct batch_limits limits) {
+    bool has_opened = false;
     struct size_classes classes[2] = {0};
     for (struct merge_item *item = m->items; item < m->items + m->count; item++) {
         if (item->state != ITEM_NEW) {
@@ -445,6 +446,7 @@ void merge_admit_small(struct merge *m, struct batch_limits limits) {
         const bool is_free = !find_needs(m, item) || item->source;
         if (is_free || (size <= limits.bytes && !may_wait_for_later_batch(item))) {
             item->state = ITEM_OPEN;
+            has_opened = true;
             continue;
         }
         classes[is_edit(item)].files[class_of(size)]++;
@@ -454,16 +456,24 @@ void merge_admit_small(struct merge *m, struct batch_limits limits) {
     for (struct merge_item *item = m->items; item < m->items + m->count; item++) {
         if (item->state == ITEM_NEW && class_of(merge_larger_size(item)) < bulk[is_edit(item)]) {
             item->state = ITEM_OPEN;
+            has_opened = true;
         }
     }
+    return has_opened;
+}
+
+/* A conflict needs a further pass, without which its path would stay empty. */
+static bool is_plain_save(const struct merge *m, struct merge_item *item) {
+    struct agreed_row row = {0};
+    (void)find_needs(m, item);
+    (void)rows_get(m->base, item->key, item_entry(item)->path, &row);
+    return item->must_read && (!item->entry[SIDE_STORED] || item->stamp[SIDE_STORED] == row.stamp[SIDE_STORED]);
 }
 
 void merge_keep_saves(struct merge *m) {
     for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
-        if (item->state != ITEM_NEW || item_entry(item)->is_directory) {
-            continue;
+        if (item->state == ITEM_NEW && !item_entry(item)->is_directory && !is_plain_save(m, item)) {
+            item->state = ITEM_DEFERRED;
         }
-        (void)find_needs(m, item);
-        item->state = item->must_read ? ITEM_NEW : ITEM_DEFERRED;
     }
 }

@@ -131,7 +131,7 @@ static bool digest_slot(const struct two_way *sync, const char *slot, struct dig
 static bool bring_back(const struct two_way *sync, const char *slot, const char *path) {
     struct digest digest = {0};
     const char *name;
-    if (digest_slot(sync, slot, &digest) && clutter_is_path(path)) {
+    if (digest_slot(sync, slot, &digest) && clutter_is_name(sys_base_name(path))) {
         return trash_take(sync, sync->swap, slot, path);
     }
     const int parent = safe_open_parent(sync->root, path, &name);

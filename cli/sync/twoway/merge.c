@@ -156,7 +156,7 @@ static enum merge_step step_for_file(const struct merge *m, const struct merge_i
         return stored ? STEP_FETCH : STEP_TRASH;
     }
     if (local && stored) {
-        return clutter_is_path(local->path) ? STEP_FETCH : STEP_SET_ASIDE;
+        return clutter_is_name(sys_base_name(local->path)) ? STEP_FETCH : STEP_SET_ASIDE;
     }
     return local ? STEP_PUT : STEP_FETCH;
 }

@@ -93,6 +93,13 @@ struct loss_memory {
     bool was_held;
 };
 
+/* The record of a folder; see confirmed.c. */
+struct confirmations {
+    struct key_set keys;
+    uint64_t left;    /* the files that the last confirmation has left */
+    uint64_t deleter; /* the identity of the directory whose deletions may still be running, or 0 */
+};
+
 struct merge_options {
     bool holds, allows_empty, restores_held;
     bool is_decision; /* `allows_empty` is about this run, and no standing option of a script or a watcher */
@@ -105,12 +112,13 @@ struct merge {
     struct merge_options options;
     struct merge_item *items; /* in the order of the listings, so the first is the root */
     size_t count;
-    size_t omitted;            /* unchanged files, which have no item */
-    struct key_set *confirmed; /* set by the caller; see confirmed.c */
-    bool may_hide_losses;      /* likewise: a missing stored file may have been lost, and not deleted */
-    bool is_confirming[SIDES]; /* merge_judge would have held files of this side, but for a user's decision */
-    bool is_holding[SIDES];    /* merge_judge has held files of this side */
-    uint64_t refused_losses;   /* beyond --max-delete */
+    size_t omitted;                  /* unchanged files, which have no item */
+    struct confirmations *confirmed; /* set by the caller */
+    bool may_hide_losses;            /* likewise: a missing stored file may have been lost, and not deleted */
+    bool is_confirming[SIDES];       /* merge_judge would have held files of this side, but for a user's decision */
+    uint64_t left;                   /* the files that this decision leaves */
+    bool is_holding[SIDES];          /* merge_judge has held files of this side */
+    uint64_t refused_losses;         /* beyond --max-delete */
 };
 
 static inline const struct tree_entry *item_entry(const struct merge_item *item) {
@@ -182,9 +190,10 @@ bool merge_is_quiet(const struct merge *m);                /* both sides are as 
 uint64_t merge_larger_size(const struct merge_item *item); /* of its two files */
 /* Opens a batch of items. Returns whether another call would open more. */
 bool merge_admit(struct merge *m, struct batch_limits limits);
-/* Opens the items that need no transfer, and the smallest others within the limits. The bulk stays new. */
-void merge_admit_small(struct merge *m, struct batch_limits limits);
-void merge_keep_saves(struct merge *m); /* defers the files that have not been written in the directory */
+/* Opens the items that need no transfer, and the smallest others within the limits. The bulk stays new. Returns whether
+ * it has opened any. */
+bool merge_admit_small(struct merge *m, struct batch_limits limits);
+void merge_keep_saves(struct merge *m); /* defers all files but those that only the directory has changed */
 
 /* ---- unseen.c ---- */
 
@@ -212,7 +221,7 @@ bool merge_record(struct merge *m, bool has_bookmark);
 /* ---- deletions.c ---- */
 
 /* Holds the deletions that look like an accident, and delays those whose content has not reached its new path.
- * `busy_sizes` are those of the files that other passes are copying. */
+ * `busy_sizes` are those of the files that the background has yet to copy. */
 void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_set *busy_sizes, uint64_t now_ms);
 
 /* Returns whether the local file of this row is as the row has it, and has just arrived. */
@@ -231,18 +240,19 @@ void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, 
 
 /* ---- confirmed.c ---- */
 
-#define CONFIRMED_HEADER_SIZE 8
+#define CONFIRMED_HEADER_SIZE 24
 #define CONFIRMED_KEYS_MAX ((size_t)1 << 20)
 
 uint64_t confirmed_key(uint64_t path_key, const struct agreed_row *row);
-void confirmed_decode(const struct buf *record, struct key_set *out); /* A malformed record has no keys. */
-/* Writes a record that has these keys as its newest, or lacks them. It drops the oldest keys beyond the limit. */
-void confirmed_rewrite(const struct buf *record, struct key_set *keys, bool adds, struct buf *out);
+void confirmed_decode(const struct buf *record, struct confirmations *out); /* A malformed record has no keys. */
+/* Writes a record that has the keys of the change as its newest, or lacks them. It drops the oldest beyond the limit.
+ */
+void confirmed_rewrite(const struct buf *record, struct confirmations *change, bool adds, struct buf *out);
 /* Add the keys of the deletions that a finished plan confirms; and the confirmed keys whose files both sides have. */
 void confirmed_find_given(const struct merge *m, struct key_set *out);
 void confirmed_find_returned(const struct merge *m, const struct tree_entries *stored, struct key_set *out);
-/* Ends the holds that another machine has confirmed, in the whole base. Returns whether there were any. */
-bool confirmed_release(struct merge *m);
+void confirmed_release(struct merge *m);            /* ends the holds of the confirmed local files and directories */
+bool confirmed_covers_holds(const struct merge *m); /* anywhere in the base */
 
 /* ---- fit.c ---- */
 

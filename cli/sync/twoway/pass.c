@@ -19,13 +19,12 @@
 /* A watcher copies this much of the edits, and of the other files, before it looks at further changes. */
 #define FOREGROUND_FILES 64
 #define FOREGROUND_BYTES ((uint64_t)256 << 10)
-#define SAVES_BYTES_MAX ((uint64_t)64 << 20) /* No interrupt ends the reading of a file. */
-#define SAVES_GROWTH 4
+#define SMALL_BATCH_BYTES_MAX ((uint64_t)64 << 20) /* A stop reads no larger file, because no interrupt ends that. */
+#define BATCH_GROWTH 4
 /* The lookup of a path takes a round trip, and queries each partition of the bucket. It costs more than this many names
  * of a whole listing. */
 #define LISTED_PER_LOOKUP 16
 #define MANY_PATHS_MIN 64
-#define LISTINGS_MAX 4
 #define THIN_BYTES ((uint64_t)8 << 20) /* Thinning lists the whole trash, so a partial pass waits for this many. */
 #define HANDLE_MS 30000                /* A router may forget an older connection without notice. */
 
@@ -117,16 +116,13 @@ struct item_runner {
     item_work *work;
 };
 
-static uint64_t bytes_in_flight(const struct merge_item *item) {
-    uint64_t size = 0;
-    for (enum side side = SIDE_LOCAL; side < SIDES && !step_deletes(item->step); side++) {
-        size = MAX(size, item->entry[side] ? item->entry[side]->size : 0);
-    }
-    return size;
-}
-
-static int run_item(void *ctx, struct pool_worker *worker, void *item) {
+static int run_item(void *ctx, struct pool_worker *worker, void *job) {
     const struct item_runner *runner = ctx;
+    struct merge_item *item = job;
+    if (!pass_has_own_base(runner->pass)) {
+        item->state = ITEM_STALE;
+        return CLI_DONE;
+    }
     return runner->work(runner->pass, worker, item);
 }
 
@@ -135,7 +131,8 @@ int pass_run_workers(struct two_way_pass *pass, item_test *takes, item_work *wor
     struct item_runner runner = {pass, work};
     transfer_start_pool(&pass->up, run_item, &runner);
     EACH_ITEM(item, pass) {
-        if (takes(item) && !pool_submit_transfer(&pass->up.pool, item, bytes_in_flight(item))) {
+        if (takes(item) &&
+            !pool_submit_transfer(&pass->up.pool, item, step_deletes(item->step) ? 0 : merge_larger_size(item))) {
             break;
         }
     }
@@ -215,40 +212,11 @@ static int connect_pass(struct two_way_pass *pass) {
     return transfer_connect(&pass->up.target_side);
 }
 
-/* Other rules may concern any path. */
-static void repeat_whole(struct two_way_pass *pass) {
+void pass_repeat_whole(struct two_way_pass *pass) {
     pass->must_repeat = true;
     if (pass->hooks.again) {
         pass->hooks.again(pass->hooks.ctx, "");
     }
-}
-
-/* The stored rules are known only after a listing. A second look at the local ones reveals a half-written file. */
-static int list_with_current_rules(struct two_way_pass *pass) {
-    for (int attempt = 0; attempt < LISTINGS_MAX; attempt++) {
-        TRY(read_listings(pass));
-        TRY(ignore_read_stored(pass));
-        TRY(ignore_refresh(pass));
-        if (!ignore_adopt(pass)) {
-            return CLI_DONE;
-        }
-        if (pass->up.is_partial) {
-            repeat_whole(pass);
-        }
-    }
-    cli_error("sync: the ignore rules of %s keep changing; retry", pass->up.from);
-    return CLI_FAILED;
-}
-
-static int take_local_rules(struct two_way_pass *pass) {
-    const uint64_t fingerprint = pass->sync->ignore.fingerprint;
-    const int exit_code = ignore_refresh(pass);
-    if (fingerprint != pass->sync->ignore.fingerprint && !scope_is_whole(&pass->scope)) {
-        repeat_whole(pass);
-    }
-    TRY(exit_code);
-    (void)ignore_adopt(pass);
-    return CLI_DONE;
 }
 
 int pass_begin(struct two_way_pass *pass) {
@@ -256,19 +224,19 @@ int pass_begin(struct two_way_pass *pass) {
     pass->is_entered = true;
     TRY(home_enter(sync));
     pass->up.source_side.root = sync->root;
-    TRY(take_local_rules(pass));
+    TRY(ignore_begin(pass));
     TRY(connect_pass(pass));
     const uint64_t connections = shoal_connections(pass->up.target_side.shoal);
     const bool is_first = sync->home < 0;
     if (is_first || has_many_paths(pass)) {
         scope_make_whole(&pass->scope);
     }
-    TRY(list_with_current_rules(pass));
+    TRY(ignore_list(pass));
     if (is_first) {
         TRY(home_create(sync, &pass->up.source));
     }
     if (!sync->params.watches && sync->counts.passes == 0) {
-        sync->is_decision = !home_has_allowed_empty(sync);
+        sync->is_decision = home_has_refused_empty(sync);
     }
     pass->has_steps = sync->root < 0;
     share_listings(pass);
@@ -279,7 +247,7 @@ int pass_begin(struct two_way_pass *pass) {
     if (!pass->up.is_partial || !merge_is_quiet(&pass->merge)) {
         TRY(evidence_check(pass, connections));
     }
-    TRY(confirm_end_holds(pass));
+    confirm_begin(pass);
     pass->counts.unchanged = pass->merge.omitted;
     moves_pair(&pass->merge);
     if (pass->hooks.postponed) {
@@ -430,27 +398,38 @@ int pass_run_batches(struct two_way_pass *pass) {
         status_note_progress(pass);
         has_more = merge_admit(&pass->merge, (struct batch_limits){BATCH_FILES, BATCH_BYTES});
         TRY(run_batch(pass));
-        if (pass->is_background) {
-            background_release_queue(pass);
-        }
+        background_end_batch(pass);
     }
     return CLI_DONE;
 }
 
 int pass_run_foreground(struct two_way_pass *pass) {
     status_note_progress(pass);
-    merge_admit_small(&pass->merge, (struct batch_limits){FOREGROUND_FILES, FOREGROUND_BYTES});
+    (void)merge_admit_small(&pass->merge, (struct batch_limits){FOREGROUND_FILES, FOREGROUND_BYTES});
     return run_batch(pass);
+}
+
+/* Documents then arrive before photos, and their next edits do not wait for those. */
+static int run_smallest_first(struct two_way_pass *pass) {
+    for (struct batch_limits limits = {FOREGROUND_FILES, FOREGROUND_BYTES}; limits.bytes <= SMALL_BATCH_BYTES_MAX;) {
+        status_note_progress(pass);
+        if (merge_admit_small(&pass->merge, limits)) {
+            TRY(run_batch(pass));
+            background_end_batch(pass);
+        }
+        limits = (struct batch_limits){MIN(BATCH_GROWTH * limits.files, BATCH_FILES), BATCH_GROWTH * limits.bytes};
+    }
+    return CLI_DONE;
+}
+
+int pass_run_bulk(struct two_way_pass *pass) {
+    TRY(run_smallest_first(pass));
+    return background_has_bulk(pass) ? pass_run_batches(pass) : CLI_DONE;
 }
 
 int pass_run_saves(struct two_way_pass *pass) {
     merge_keep_saves(&pass->merge);
-    for (struct batch_limits limits = {FOREGROUND_FILES, FOREGROUND_BYTES}; limits.bytes <= SAVES_BYTES_MAX;) {
-        merge_admit_small(&pass->merge, limits);
-        TRY(run_batch(pass));
-        limits = (struct batch_limits){SAVES_GROWTH * limits.files, SAVES_GROWTH * limits.bytes};
-    }
-    return CLI_DONE;
+    return run_smallest_first(pass);
 }
 
 static bool has_step(const struct two_way_pass *pass, enum merge_step step) {
@@ -465,26 +444,26 @@ static bool has_step(const struct two_way_pass *pass, enum merge_step step) {
 static void judge_deletions(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct key_set busy_sizes = {0};
-    background_list_sizes(sync, &busy_sizes);
+    background_list_sizes(pass, &busy_sizes);
     merge_plan_directories(&pass->merge); /* The steps may have found further obstacles. */
     merge_judge(&pass->merge, sync->memory, &busy_sizes, sys_boot_ms());
     key_set_clear(&busy_sizes);
     merge_plan_directories(&pass->merge);
 }
 
-/* A confirmation precedes its deletions, so that no watcher holds them. It is repeated afterwards, because another
- * machine may have seen those files meanwhile, or the bucket may have been full. */
+/* A confirmation precedes its deletions, so that no watcher holds them. A full bucket may take it only afterwards. */
 static int delete_and_confirm(struct two_way_pass *pass) {
-    struct key_set keys = {0};
-    confirmed_find_given(&pass->merge, &keys);
-    (void)confirm_share(pass, &keys);
+    struct confirmations given = {.left = pass->merge.left, .deleter = pass->sync->identity};
+    confirmed_find_given(&pass->merge, &given.keys);
+    (void)confirm_share(pass, &given);
     const int exit_code = run_steps(pass, true);
-    const int rc = exit_code == CLI_DONE ? confirm_share(pass, &keys) : 0;
+    given.deleter = 0;
+    const int rc = exit_code == CLI_DONE ? confirm_share(pass, &given) : 0;
     if (rc != 0) {
         cli_warning("the confirmation is not stored, so other machines may hold these deletions: %s",
                     shoal_status_text(rc));
     }
-    key_set_clear(&keys);
+    key_set_clear(&given.keys);
     return exit_code;
 }
 
@@ -506,31 +485,15 @@ static int run_deletions(struct two_way_pass *pass) {
     return exit_code;
 }
 
-/* The pass itself may have fetched, stored or deleted the shared rules. */
-static int review_rules(struct two_way_pass *pass) {
-    const uint64_t key = rows_key((struct row_path){IGNORE_SHARED_PATH, false});
-    EACH_ITEM(item, pass) {
-        if (item->key == key && item->state == ITEM_DONE) {
-            ignore_forget_stored(pass->sync);
-        }
-    }
-    const int exit_code = ignore_refresh(pass);
-    if (pass->rules != pass->sync->ignore.rules) {
-        repeat_whole(pass);
-    }
-    return exit_code;
-}
-
-/* A user may have ignored a directory during the listing, and then deleted it. */
+/* A user may have ignored a directory during the listing, and then deleted it. A step may change the shared rules. */
 int pass_run_deletions(struct two_way_pass *pass) {
     confirm_drop_returned(pass);
-    TRY(review_rules(pass));
-    if (pass->hooks.postponed || !pass_has_own_base(pass)) {
-        return CLI_DONE;
+    TRY(ignore_review(pass));
+    if (!pass->hooks.postponed && pass_has_own_base(pass)) {
+        TRY(run_deletions(pass));
+        TRY(ignore_review(pass));
     }
-    TRY(run_deletions(pass));
-    TRY(review_rules(pass));
-    return pass->sync->params.watches ? CLI_DONE : home_note_allow_empty(pass->sync);
+    return home_note_allow_empty(pass->sync);
 }
 
 /* ---- the end ----------------------------------------------------------------------------------------------------- */

@@ -78,8 +78,7 @@ static int list_directory(struct two_way_pass *pass) {
     struct transfer *up = &pass->up;
     pass->is_entered = true;
     TRY(home_enter(pass->sync));
-    TRY(ignore_refresh(pass));
-    (void)ignore_adopt(pass);
+    TRY(ignore_begin(pass));
     node_guard_init(&up->source_side.guard, up->options->args->dir);
     scan_tree(&(const struct scan_params){.root = pass->sync->root,
                                           .root_path = up->from,

@@ -45,7 +45,7 @@ static bool is_still_as_listed(const struct two_way_pass *pass, const struct mer
 static int open_as_listed(struct tree_file *file) {
     const struct two_way_pass *pass = CONTAINER(file->side->transfer, struct two_way_pass, up);
     const struct merge_item *item = item_of(pass, file->entry);
-    file->entry->run.is_stale = !is_still_as_listed(pass, item, -1);
+    file->entry->run.is_stale = !pass_has_own_base(pass) || !is_still_as_listed(pass, item, -1);
     if (file->entry->run.is_stale) {
         return CLI_FAILED;
     }
@@ -157,6 +157,7 @@ static int receive_record(struct shoal_op *get, struct stored_record *record) {
     record->stamp = 0;
     TRY(shoal_file_info(get, &file));
     record->version = file->version;
+    record->stored_ms = file->modified_ms;
     record->stamp = stamp_of_stored(stamp_of_version(&file->version));
     if (record->stamp == known || S_ISLNK(file->attributes.mode)) {
         return 0;

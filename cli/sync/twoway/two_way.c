@@ -70,7 +70,7 @@ void two_way_close(struct two_way *sync) {
     base_release(&sync->base);
     background_release(&sync->background);
     key_set_clear(&sync->heirs);
-    key_set_clear(&sync->confirmed);
+    key_set_clear(&sync->confirmed.keys);
     ignore_release(&sync->ignore);
     sys_close(sync->watcher_lock);
     CHECK(pthread_mutex_destroy(&sync->mutex) == 0);
@@ -213,13 +213,17 @@ static void fail_paths(const struct tree_pass *hooks) {
     }
 }
 
-static bool concerns_users(struct filter *filter, const struct tree_pass *hooks) {
+bool two_way_ignores(const struct two_way *sync, const char *path) {
+    struct filter *filter = ignore_filter(sync);
+    if (strcmp(path, IGNORE_SHARED_PATH) == 0 || strcmp(path, CONFIRMED_PATH) == 0) {
+        return false;
+    }
+    return filter_judge(filter, path, false) == FILTER_EXCLUDED && !filter_descends(filter, path);
+}
+
+static bool concerns_users(const struct two_way *sync, const struct tree_pass *hooks) {
     for (size_t i = 0; i < hooks->path_count; i++) {
-        const char *path = hooks->paths[i].path;
-        if (filter_judge(filter, path, false) != FILTER_EXCLUDED || filter_descends(filter, path)) {
-            return true;
-        }
-        if (strcmp(path, IGNORE_SHARED_PATH) == 0 || strcmp(path, CONFIRMED_PATH) == 0) {
+        if (!two_way_ignores(sync, hooks->paths[i].path)) {
             return true;
         }
     }
@@ -258,7 +262,7 @@ static struct two_way_pass *new_pass_without_echoes(struct two_way *sync, struct
     }
     hooks.paths = paths;
     hooks.path_count = count;
-    struct two_way_pass *pass = concerns_users(ignore_filter(sync), &hooks) ? pass_new(sync, &hooks) : NULL;
+    struct two_way_pass *pass = concerns_users(sync, &hooks) ? pass_new(sync, &hooks) : NULL;
     free(paths);
     return pass;
 }

@@ -198,6 +198,20 @@ void dirty_add_version(struct dirty_paths *d, const struct shoal_version *versio
     }
 }
 
+static void set_drop(struct mark_set *set, bool (*selects)(void *ctx, const char *path), void *ctx) {
+    struct path_mark *mark, *next;
+    HASH_ITER(hh, set->marks, mark, next) {
+        if (selects(ctx, mark->path)) {
+            set_remove(set, mark->path);
+        }
+    }
+}
+
+void dirty_drop(struct dirty_paths *d, bool (*selects)(void *ctx, const char *path), void *ctx) {
+    set_drop(&d->writing, selects, ctx);
+    set_drop(&d->fresh, selects, ctx);
+}
+
 void dirty_confirm(struct dirty_paths *d, uint64_t time_ms) {
     d->current_ms = time_ms;
 }

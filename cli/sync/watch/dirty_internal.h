@@ -65,6 +65,9 @@ void dirty_add_version(struct dirty_paths *d, const struct shoal_version *versio
 /* Records that every change before this time has been added. */
 void dirty_confirm(struct dirty_paths *d, uint64_t time_ms);
 
+/* Drops the new marks that the function selects. */
+void dirty_drop(struct dirty_paths *d, bool (*selects)(void *ctx, const char *path), void *ctx);
+
 /* Returns false if no pass is due. Otherwise the batch is valid until dirty_end. */
 bool dirty_begin(struct dirty_paths *d, uint64_t now_ms, struct mark_batch *out);
 void dirty_listed(struct dirty_paths *d, const char *path, const struct shoal_version *version);

@@ -130,7 +130,8 @@ static void print_pass(struct mirror *mirror, const struct tree_pass *pass, bool
     sum->bytes += pass->counts.bytes;
     sum->removed += pass->counts.removed;
     mirror->owes_whole |= !pass->paths;
-    if (mirror->owes_whole && mirror->outlook.is_busy && has_succeeded) {
+    const bool has_rest = mirror->outlook.is_busy || mirror->outlook.rename_wait_ms > 0;
+    if (mirror->owes_whole && has_rest && has_succeeded) {
         return;
     }
     print_counts(sum, mirror->owes_whole, has_succeeded);
@@ -233,6 +234,10 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     }
 }
 
+static bool is_ignored(void *sync, const char *path) {
+    return two_way_ignores(sync, path);
+}
+
 static void rest(struct mirror *mirror) {
     const char *changed = two_way_rest(mirror->two_way);
     if (changed) {
@@ -250,6 +255,9 @@ void mirror_step(struct mirror *mirror, int interrupt_fd) {
         hold_expire_arrivals(&mirror->pair.past, sys_boot_ms());
     }
     pacing_mark_due(&mirror->pacing, dirty, sys_boot_ms());
+    if (mirror->two_way && dirty_has_leftovers(dirty)) {
+        dirty_drop(dirty, is_ignored, mirror->two_way); /* A deletion waits until no other mark comes. */
+    }
     const bool is_due = dirty_begin(dirty, sys_boot_ms(), &batch);
     mirror_unlock(mirror);
     if (is_due) {

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "cli/tree/plan/accident.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/plan/hard_links.h"
 #include "cli/tree/plan/moves.h"
 #include "cli/tree/plan/past.h"
 #include "crypto/check.h"
+#include "node/base/clutter.h"
 #include "node/base/time_units.h"
 
 #define FIRST_CAPACITY 64
@@ -61,7 +61,7 @@ bool plan_selects(struct filter *filter, const struct tree_entry *entry) {
 }
 
 static bool is_users_file(const struct tree_entry *entry) {
-    return !entry->is_directory && accident_counts(entry->path);
+    return !entry->is_directory && !clutter_is_path(entry->path);
 }
 
 bool plan_takes_file(struct filter *filter, const struct tree_entry *entry) {

@@ -12,4 +12,4 @@ for i in 1 2 3 4; do echo "$i" >"tree/lost/$i"; done
 expect 0 "a first run" shoal 1 sync --two-way tree docs/family/
 rm -r tree/lost
 expect 0 "a confirmation" shoal 1 sync --two-way --allow-empty tree docs/family/
-expect 0 "its record" shoal 1 get docs/family/.shoal-sync/confirmed-1 "$here/confirmed-1"
+expect 0 "its record" shoal 1 get docs/family/.shoal-sync/._confirmed-1 "$here/confirmed-1"

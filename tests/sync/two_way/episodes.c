@@ -20,6 +20,7 @@ static struct episode {
     unsigned calls_left;
     uint64_t contents[MANY], time_ns;
     struct model_listing files;
+    struct run_plot other;
 } e;
 
 /* ---- users ------------------------------------------------------------------------------------------------------- */
@@ -180,6 +181,37 @@ static void another_loss_stays_held(void) {
     expect_files(SLEEPER, "many/", 0, "a hold keeps a confirmed deletion back");
 }
 
+static void earlier_deletion_follows(void) {
+    begin("a sleeper also sees the deletions before a confirmation", NO_WRITER);
+    share_bulk();
+    remove_files(ANNA, "few", FEW - model_draw(2));
+    expect_run(ANNA, CLI_DONE, "a small deletion is held");
+    confirm_deletion();
+    expect_run(SLEEPER, CLI_DONE, "an earlier deletion is held");
+}
+
+static bool run_other_in_time(void) {
+    if (e.calls_left > 0 && --e.calls_left == 0) {
+        world_interrupt_story(e.other);
+    }
+    return true;
+}
+
+static void confirmation_meets_a_run(void) {
+    begin("another machine runs beside a confirmation", NO_WRITER);
+    share_bulk();
+    remove_files(ANNA, "many", MANY);
+    const bool is_inner = one_in(2);
+    e.other = (struct run_plot){.machine = is_inner ? ANNA : BEN, .allows_empty = is_inner};
+    e.calls_left = 1 + (unsigned)model_draw(CALLS_MAX / 4);
+    (void)world_run_story((struct run_plot){
+        .machine = is_inner ? BEN : ANNA, .allows_empty = !is_inner, .before_call = run_other_in_time});
+    if (e.calls_left > 0 && is_inner) {
+        (void)run(ANNA, true);
+    }
+    expect_deletion(SLEEPER, 0);
+}
+
 static void later_loss_stays_held(void) {
     begin("a confirmation covers no later loss of the same files", NO_WRITER);
     const uint64_t time_ns = e.time_ns;
@@ -256,6 +288,17 @@ static void shared_rule_ends(void) {
     }
     expect_run(BEN, CLI_DONE, "the end of a rule fails");
     expect_files(BEN, "d/", 2, "a file does not return with the end of its rule");
+}
+
+static void rules_conflict(void) {
+    begin("a rule loses a conflict", NO_WRITER);
+    save_rule(ANNA, IGNORE_SHARED_PATH, RULE_B);
+    expect_run(ANNA, CLI_DONE, "a new rule fails");
+    save_rule(BEN, IGNORE_SHARED_PATH, RULE_D);
+    save_files(BEN, "d", 2);
+    (void)run_at_risk(BEN, false);
+    run_all();
+    expect_files(FOLDER, "d/", 0, "an ignored file is stored");
 }
 
 static void ignore_and_delete(void) {
@@ -392,10 +435,10 @@ static void rename_misses_an_edit(void) {
 
 void episodes_run_one(void) {
     static void (*const episodes[])(void) = {
-        confirmation_travels,  another_loss_stays_held,   later_loss_stays_held, standing_option_confirms_nothing,
-        record_is_corrupt,     rules_precede_a_first_run, shared_rule_ends,      own_rule_begins_during_a_run,
-        junk_meets_a_deletion, clutter_differs,           rename_is_local,       rename_misses_an_edit,
-        edit_precedes_a_rename};
+        confirmation_travels,   another_loss_stays_held,   later_loss_stays_held,    standing_option_confirms_nothing,
+        record_is_corrupt,      rules_precede_a_first_run, shared_rule_ends,         own_rule_begins_during_a_run,
+        junk_meets_a_deletion,  clutter_differs,           rename_is_local,          rename_misses_an_edit,
+        edit_precedes_a_rename, earlier_deletion_follows,  confirmation_meets_a_run, rules_conflict};
     episodes[model_draw(COUNT_OF(episodes))]();
     world_settle();
 }

@@ -25,6 +25,7 @@ void world_begin_episode(size_t sole_writer); /* It continues the seed. */
 void world_select(size_t machine);
 uint64_t world_count_notices(void); /* of edits that a rename has missed */
 int world_run_story(struct run_plot plot);
+void world_interrupt_story(struct run_plot plot); /* with a run of another machine */
 void world_cut_power(void);
 void world_settle(void);
 

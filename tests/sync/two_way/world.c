@@ -13,6 +13,7 @@
 #include "cli/tree/list/scan.h"
 #include "cli/sync/twoway/status_internal.h"
 #include "crypto/count_of.h"
+#include "crypto/prefix.h"
 #include "node/base/time_units.h"
 #include "node/text/text.h"
 #include "tests/sync/two_way/stories.h"
@@ -24,6 +25,7 @@
 #define PASS_NS (300 * NS_PER_MS)
 #define SETTLING_ROUNDS 6
 #define SMALL_SIZE 8
+#define FOREGROUND_BYTES (256 << 10) /* of pass.c */
 #define ARGUMENTS_MAX 6
 
 static const char *const paths[] = {"a", "A", "b", "c.txt", "d", "d/b", "d/c", "d/g", "d/g/b", "e/b"};
@@ -497,9 +499,9 @@ REPLACE(bool, merge_admit, struct merge *m, struct batch_limits limits) {
 }
 
 extern __typeof__(merge_admit_small) real_merge_admit_small __asm__("__real_merge_admit_small");
-REPLACE(void, merge_admit_small, struct merge *m, struct batch_limits limits) {
-    const bool is_stopping = w.machines[w.current].watcher->two_way->is_stopping;
-    real_merge_admit_small(m, is_stopping ? limits : (struct batch_limits){w.batch_files, 3 * SMALL_SIZE});
+REPLACE(bool, merge_admit_small, struct merge *m, struct batch_limits limits) {
+    const uint64_t growth = limits.bytes / FOREGROUND_BYTES;
+    return real_merge_admit_small(m, (struct batch_limits){growth * w.batch_files, growth * 3 * SMALL_SIZE});
 }
 
 /* The files of the models have no text. */
@@ -677,7 +679,7 @@ static void remove_rules(void) {
         (void)select_machine(side % MODEL_DISKS);
         world_list(side, &before);
         for (const struct model_file *f = before.files; f < before.files + before.count; f++) {
-            if (strcmp(f->path, IGNORE_SHARED_PATH) == 0 || strcmp(f->path, IGNORE_OWN_PATH) == 0) {
+            if (starts_with(f->path, IGNORE_SHARED_PATH) || strcmp(f->path, IGNORE_OWN_PATH) == 0) {
                 side_of(side)->remove(f->path);
             }
         }
@@ -822,6 +824,13 @@ int world_run_story(struct run_plot plot) {
     const int exit_code = run_sync(plot.machine, false, plot.allows_empty);
     w.plot = (struct run_plot){0};
     return exit_code;
+}
+
+void world_interrupt_story(struct run_plot plot) {
+    const struct run_plot outer = w.plot;
+    (void)world_run_story(plot);
+    w.plot = outer;
+    (void)select_machine(outer.machine);
 }
 
 int main(int argc, char **argv) {

@@ -19,7 +19,8 @@ struct merge_case {
     struct tree_entries listings[SIDES];
     struct merge merge;
     struct loss_memory memory[SIDES];
-    struct key_set confirmed;
+    struct confirmations confirmed;
+    struct key_set busy_sizes;
     uint64_t now_ms;
     uint32_t modes[SIDES];
     char failing; /* the file whose copy fails */
@@ -71,7 +72,7 @@ static const char *run(struct merge_case *c, const char *local, const char *stor
     assert_false(merge_admit(&c->merge, (struct batch_limits){UINT64_MAX, UINT64_MAX}));
     merge_plan_files(&c->merge);
     apply(c, false);
-    merge_judge(&c->merge, c->memory, &(struct key_set){0}, c->now_ms);
+    merge_judge(&c->merge, c->memory, &c->busy_sizes, c->now_ms);
     apply(c, true);
     return c->deleted;
 }
@@ -228,12 +229,42 @@ TEST(the_census_follows_each_change_of_the_rows) {
 }
 
 /* Release 0.8.0 ignores a row that does not end with its path. */
+TEST(a_bulk_lets_no_part_of_an_accident_through) {
+    struct merge_case c;
+    begin(&c, "abcdefg");
+    for (const char *size = "abcd"; *size != '\0'; size++) {
+        key_set_add(&c.busy_sizes, (uint64_t)*size);
+    }
+    assert_string_equal(run(&c, "g", "abcdefg"), "");
+    assert_int_equal(census_count(&c.base).held, 0);
+    key_set_clear(&c.busy_sizes);
+    assert_string_equal(run(&c, "g", "abcdefg"), "");
+    assert_int_equal(census_count(&c.base).held, 6);
+    end(&c);
+}
+
+TEST(a_confirmation_ends_no_hold_of_stored_files) {
+    struct merge_case c;
+    begin(&c, "abcdef");
+    assert_string_equal(run(&c, "f", "abcdef"), "");
+    for (const struct merge_item *item = merge_first(&c.merge); item != merge_end(&c.merge); item++) {
+        struct agreed_row row;
+        assert_true(rows_get(&c.base, item->key, item_entry(item)->path, &row));
+        key_set_add(&c.confirmed.keys, confirmed_key(item->key, &row));
+    }
+    confirmed_release(&c.merge);
+    assert_int_equal(census_count(&c.base).held, 5);
+    assert_string_equal(run(&c, "f", "abcdef"), "");
+    key_set_clear(&c.confirmed.keys);
+    end(&c);
+}
+
 /* A letter's file has as many bytes as its code. Returns the files that are not left to the background. */
 static const char *admit_small(struct merge_case *c, const char *local, const char *stored,
                                struct batch_limits limits) {
     size_t count = 0;
     list_both(c, local, stored);
-    merge_admit_small(&c->merge, limits);
+    (void)merge_admit_small(&c->merge, limits);
     for (const struct merge_item *item = merge_first(&c->merge); item != merge_end(&c->merge); item++) {
         if (item->state == ITEM_OPEN) {
             c->deleted[count++] = item_entry(item)->path[0];
