@@ -177,9 +177,11 @@ holds "the directory stays" [ ! -e b/Videos ]
 holds "junk is not in the trash" [ -n "$(find b/.shoal-sync/trash -name .DS_Store)" ]
 syncs "another ignored file keeps it" 0 '.trashed == 3' c
 warns 'c/Videos: it was deleted on another machine, but has ignored files here'
+watcher c
+all_sync
 rm c/Videos/disk.iso
-must sync --two-way c "$folder"
-holds "the remedy does not help" [ ! -e c/Videos ]
+wait_for 90 "a watcher notices the remedy" [ ! -e c/Videos ]
+stop c
 
 echo /build/1 >b/.shoal-sync/ignore
 rm -r b/build

@@ -191,7 +191,9 @@ static void *background_main(void *ctx) {
     CHECK(pthread_mutex_lock(&sync->mutex) == 0);
     const int exit_code = pass_run_bulk(pass); /* The next pass finds what is left. */
     pass_tidy(pass);
-    report_problems(pass);
+    if (exit_code == CLI_DONE) {
+        report_problems(pass);
+    }
     status_end_pass(pass, exit_code);
     pass_note_copies(pass);
     return_paths(pass);

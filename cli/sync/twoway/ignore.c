@@ -293,6 +293,7 @@ bool ignore_poll(struct two_way *sync) {
 
 void ignore_release(struct ignore_state *state) {
     ignore_drop(state->rules);
+    key_set_clear(&state->kept);
     for (enum rule_file file = 0; file < RULE_FILES; file++) {
         buf_release(&state->texts[file]);
     }
@@ -360,8 +361,31 @@ int ignore_review(struct two_way_pass *pass) {
     return update(pass, false);
 }
 
-struct filter *ignore_filter(const struct two_way *sync) {
-    return sync->ignore.rules ? &sync->ignore.rules->filter : &sync->params.options->filter;
+void ignore_note_kept(const struct two_way_pass *pass) {
+    struct key_set *kept = &pass->sync->ignore.kept;
+    if (!pass->up.is_partial) {
+        key_set_clear(kept);
+    }
+    EACH_ITEM(item, pass) {
+        const bool is_kept = item->has_ignored && item->state == ITEM_OPEN && item->step == STEP_NONE;
+        if (is_kept && !key_set_has(kept, item->key)) {
+            key_set_add(kept, item->key);
+        }
+    }
+}
+
+bool ignore_covers_mark(struct two_way *sync, const char *path) {
+    struct filter *filter = sync->ignore.rules ? &sync->ignore.rules->filter : &sync->params.options->filter;
+    const char *slash = strrchr(path, '/');
+    char directory[PATH_MAX];
+    if (strcmp(path, IGNORE_SHARED_PATH) == 0 || strcmp(path, CONFIRMED_PATH) == 0) {
+        return false;
+    }
+    if (filter_judge(filter, path, false) != FILTER_EXCLUDED || filter_descends(filter, path)) {
+        return false;
+    }
+    (void)snprintf(directory, sizeof(directory), "%.*s", slash ? (int)(slash - path) : 0, path);
+    return !key_set_has(&sync->ignore.kept, rows_key((struct row_path){directory, true}));
 }
 
 /* Any other rule keeps a file, also one that could be junk. So does an option. */

@@ -32,6 +32,7 @@ struct ignore_state {
     uint64_t fingerprint;
     uint64_t marked_generation; /* of the base whose rows have the marks for those rules */
     uint64_t stored_stamp, polled_stamp;
+    struct key_set kept; /* the deleted directories that ignored files keep, so that their marks matter */
 };
 
 struct failed_files {
@@ -125,7 +126,8 @@ int ignore_begin(struct two_way_pass *pass);  /* gives it the rules of the local
 int ignore_list(struct two_way_pass *pass);   /* read_listings, until the rules that they reveal are its own */
 int ignore_review(struct two_way_pass *pass); /* After other rules, the pass no longer has its own base. */
 void ignore_find_junk(struct two_way_pass *pass);
-struct filter *ignore_filter(const struct two_way *sync);
+void ignore_note_kept(const struct two_way_pass *pass); /* after its last plan */
+bool ignore_covers_mark(struct two_way *sync, const char *path);
 bool ignore_poll(struct two_way *sync); /* whether this machine's file has changed since the last call */
 void ignore_drop(struct ignore_rules *rules);
 void ignore_release(struct ignore_state *state);

@@ -213,15 +213,11 @@ static void fail_paths(const struct tree_pass *hooks) {
     }
 }
 
-bool two_way_ignores(const struct two_way *sync, const char *path) {
-    struct filter *filter = ignore_filter(sync);
-    if (strcmp(path, IGNORE_SHARED_PATH) == 0 || strcmp(path, CONFIRMED_PATH) == 0) {
-        return false;
-    }
-    return filter_judge(filter, path, false) == FILTER_EXCLUDED && !filter_descends(filter, path);
+bool two_way_ignores(struct two_way *sync, const char *path) {
+    return ignore_covers_mark(sync, path);
 }
 
-static bool concerns_users(const struct two_way *sync, const struct tree_pass *hooks) {
+static bool concerns_users(struct two_way *sync, const struct tree_pass *hooks) {
     for (size_t i = 0; i < hooks->path_count; i++) {
         if (!two_way_ignores(sync, hooks->paths[i].path)) {
             return true;
@@ -280,6 +276,7 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     }
     if (exit_code == CLI_DONE) {
         report_problems(pass);
+        ignore_note_kept(pass);
         has_failed = schedule_rest(pass, has_bulk || background_is_busy(sync));
     } else {
         fail_paths(hooks);
