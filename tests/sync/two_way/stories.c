@@ -424,6 +424,20 @@ static void copy_has_lost_modes_and_times(void) {
     world_settle();
 }
 
+static void copy_has_an_older_file(void) {
+    begin("a copy of a directory has an older file than its base", 1, NO_WRITER, false);
+    const uint64_t content = oracle_new_content();
+    save_as(MACHINE, "c", content, SIZE);
+    share_files(MACHINE);
+    story.time_ns += NS_PER_SECOND;
+    save(MACHINE, "c");
+    run_later();
+    disk_renew(MODEL_HOME);
+    save_as(MACHINE, "c", content, SIZE);
+    run_later();
+    expect(count_files(FOLDER, "c.conflict-") == 1, "an older file of a copy replaces the stored one");
+}
+
 static void copy_follows_a_rollback(void) {
     begin("the swarm is rolled back, and the directory copied", 1, NO_WRITER, false);
     share_files(MACHINE);
@@ -550,9 +564,15 @@ static void only_moves_bypass_the_trash(void) {
     run_later();
     expect(disk_count_trashed(0) == 0, "a moved file is in the trash");
 
+    save_as(FOLDER, "a", content, SIZE);
+    run_later();
+    remove_file(FOLDER, "b");
+    run_later();
+    expect(disk_count_trashed(0) == 0, "a file whose move has arrived in two passes is in the trash");
+
     story.time_ns += NS_PER_SECOND;
     save_as(FOLDER, "c", content, SIZE);
-    remove_file(FOLDER, "b");
+    remove_file(FOLDER, "a");
     run_later();
     expect(disk_count_trashed(content) == 1, "a duplicate with another time is not in the trash");
 
@@ -759,6 +779,7 @@ void stories_run(void) {
     renamed_directory_is_denied();
     old_backup_returns();
     copy_has_lost_modes_and_times();
+    copy_has_an_older_file();
     copy_follows_a_rollback();
     conflict_repeats();
     deletion_follows_a_doubt();
