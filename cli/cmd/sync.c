@@ -95,9 +95,9 @@ static int sync_read_options(struct cli_args *args, struct sync_command *c) {
 
 static int sync_both_ways(struct sync_command *c, const struct tree *directory, const struct tree *folder) {
     struct two_way *sync;
-    int exit_code = two_way_open(
-        &(const struct two_way_params){&c->tree, directory, folder, false, c->mirror.no_hold, c->mirror.restore_held},
-        &sync);
+    int exit_code = two_way_open(&(const struct two_way_params){&c->tree, directory, folder, false, c->mirror.no_hold,
+                                                                c->mirror.restore_held, c->mirror.is_recalled},
+                                 &sync);
     if (exit_code == CLI_DONE) {
         exit_code = (c->shows_status ? status_show : two_way_run_once)(sync);
     }
@@ -146,15 +146,34 @@ static void select_recalled_swarm(struct cli_args *args, const struct recalled_f
     memcpy(args->dir, recalled->data, sizeof(args->dir));
 }
 
-/* The directory's disk may be unmounted, so a watcher fails with a status at which its unit retries. */
+/* The directory's disk may be unmounted, so a watcher fails with a status at which its unit retries. A run without the
+ * last one's patterns could store private files. */
+static int check_recalled(struct sync_command *c, const char *path) {
+    if (!recall_read(path, &c->recalled)) {
+        cli_error(
+            "sync: %s remembers no folder; mount its disk, or use its new name if it was renamed; to begin a sync, "
+            "run 'shoal sync --two-way %s FOLDER'",
+            path, SHELL_WORD(path));
+        return c->mirror.watch ? CLI_FAILED : CLI_USAGE;
+    }
+    if (c->recalled.has_patterns && c->tree.filter.count == 0 && !c->shows_status) {
+        cli_error("sync: the last run of %s had --exclude or a similar option; give it again, or name the folder %s to "
+                  "sync without it",
+                  path, c->recalled.folder);
+        return CLI_USAGE;
+    }
+    return CLI_DONE;
+}
+
 static int sync_recalled(struct cli_args *args, struct sync_command *c) {
     local_convert_operand(args, 0);
     const char *path = args->operands[0];
-    if (!recall_read(path, &c->recalled)) {
-        cli_error("sync: %s remembers no folder; mount its disk, or first run 'shoal sync --two-way %s FOLDER'", path,
-                  SHELL_WORD(path));
-        return c->mirror.watch ? CLI_FAILED : CLI_USAGE;
+    const int exit_code = check_recalled(c, path);
+    if (exit_code != CLI_DONE) {
+        attention_report_refusal(path, c->mirror.notify);
+        return exit_code;
     }
+    c->mirror.is_recalled = !args->swarm && !args->dir_given;
     select_recalled_swarm(args, &c->recalled);
     const struct tree directory = tree_of_directory(path), folder = tree_of_folder(args, c->recalled.folder);
     return sync_trees(c, &directory, &folder);

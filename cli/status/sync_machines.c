@@ -70,6 +70,23 @@ static int print_space(struct shoal *shoal, const char *space, struct json_write
     return cli_end_lookup(op, rc);
 }
 
+void sync_machines_drop_oldest(struct shoal *shoal, const char *space, uint64_t timeout_ms) {
+    struct shoal_op *op = shoal_op_set_timeout(shoal_kv_list(shoal, space, "", NULL), timeout_ms);
+    const struct shoal_key *key;
+    struct sync_machine oldest, next;
+    size_t count = 0;
+    for (; count <= SYNC_MACHINES_MAX && shoal_key_next(op, &key) == 0; count++) {
+        read_machine(space, key, &next);
+        if (count == 0 || next.summary.last_sync_ms < oldest.summary.last_sync_ms) {
+            oldest = next;
+        }
+    }
+    shoal_op_free(op);
+    if (count > SYNC_MACHINES_MAX) {
+        (void)shoal_finish(shoal_op_set_timeout(shoal_kv_remove(shoal, space, oldest.id, NULL), timeout_ms));
+    }
+}
+
 int sync_machines_print(struct shoal *shoal, bool as_json) {
     struct json_writer json = json_begin_array(stdout, JSON_ONE_PER_LINE);
     struct shoal_op *op = shoal_space_list(shoal);

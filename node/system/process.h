@@ -5,13 +5,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The words before a user's command. cmd.exe would run the content of an expanded variable, and PowerShell does not. */
+/* The words before a user's command. cmd.exe would run the content of an expanded variable, and PowerShell does not.
+ * Windows looks for a program in its working directory first, so that is one that no sync writes. */
 #ifdef _WIN32
 #define SYS_SHELL_WORDS "powershell.exe", "-NoProfile", "-NonInteractive", "-Command"
 #define SYS_HAS_PROCESS_GROUPS false
+#define SYS_SHELL_DIRECTORY (getenv("SystemRoot") ? getenv("SystemRoot") : "C:\\Windows")
 #else
 #define SYS_SHELL_WORDS "/bin/sh", "-c"
 #define SYS_HAS_PROCESS_GROUPS true
+#define SYS_SHELL_DIRECTORY "/"
 #endif
 
 /* Whether this much address space is free in one piece. */

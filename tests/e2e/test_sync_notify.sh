@@ -115,3 +115,16 @@ stop b
 "$SHOAL" logout ben >/dev/null 2>&1
 expect 1 "a watcher without its login ends at once" "$SHOAL" sync --two-way --watch --notify "$note" $b
 holds "and reports that first" last_is error
+
+# ---- a watcher that cannot start, and a command that fails at first
+shoal 1 invite --client --prefix "$folder" | "$SHOAL" login --as ben >/dev/null 2>&1 || fail "no new login"
+mv $b small/away
+: >"$told"
+for attempt in 1 2; do
+    expect 1 "start $attempt without the directory" "$SHOAL" sync --two-way --watch --notify "$note" $b
+done
+holds "is reported once" [ "$(grep -c '^\[error\] .*cannot start' "$told")" -eq 1 ]
+mv small/away $b
+background b "$SHOAL" sync --two-way --watch --notify '[ -e "$told.ready" ] || { touch "$told.ready"; exit 1; }; '"$note" $b
+is_told "its end is reported too, although the command has failed once" ''
+stop b

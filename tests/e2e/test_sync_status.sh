@@ -122,3 +122,30 @@ expect 0 "and stop no sync" "$SHOAL" sync --two-way b
 expect 0 "an encrypted bucket" shoal 1 bucket create --encrypt private
 expect 0 "is synced" shoal 1 sync --two-way d private/diary/
 expect 0 "without revealing its folder" [ -z "$(shoal 1 space ls | grep diary)" ]
+
+# ---- what a directory's name alone must not do
+folder=docs/family/guarded/
+mkdir -p e/Private
+echo secret >e/Private/diary
+must sync --two-way --exclude /Private e "$folder"
+refused 2 'had --exclude' "a run without the last patterns" "$SHOAL" sync --two-way e
+expect 0 "with them" "$SHOAL" sync --two-way --exclude /Private e
+expect 3 "nothing private is stored" shoal 1 stat "${folder}Private/diary"
+expect 0 "the folder's name ends them" shoal 1 sync --two-way e "$folder"
+expect 2 "a mistyped folder" shoal 1 sync --two-way e docs/gaurded/
+shows "is no problem of the directory" e '.needs_attention | not'
+
+log_in_as reused
+expect 0 "a login" "$SHOAL" sync -s reused --two-way e
+"$SHOAL" logout reused >/dev/null 2>&1
+shoal 2 invite --client | "$SHOAL" login --as reused >/dev/null 2>&1 || fail "no login to the other swarm"
+refused 1 'another swarm' "its name now stands for another swarm" "$SHOAL" sync --two-way e
+expect 3 "which gets no file" shoal 2 stat "${folder}Private/diary"
+expect 0 "the old swarm still works" "$SHOAL" sync -s ben --two-way e
+expect 0 "the folder's name allows the other" "$SHOAL" sync -s reused --two-way e "$folder"
+
+for i in $(seq 256); do
+    must kv put docs/crowd/.shoal-sync "$i" "{\"format\":1,\"last_sync_ms\":$((1000 + i))}"
+done
+must sync --two-way f docs/crowd/
+holds "a new record replaces the oldest" has_machines 'map(select(.folder == "docs/crowd/")) | length == 256 and all(.id != "1")'

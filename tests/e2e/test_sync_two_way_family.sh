@@ -198,19 +198,19 @@ holds "the second remedy does not help" [ ! -s "$work/stderr" ]
 
 begin plain/odd/
 fill a/Private 1
-mkdir -p a/kept/thesis.tmp a/.shoal-sync
-echo draft >a/kept/thesis.tmp/draft
+mkdir -p a/work/thesis.tmp a/.shoal-sync
+echo draft >a/work/thesis.tmp/draft
 echo own >a/kept/own.part
 printf '/Private\n/kept/own.part\n' >a/.shoal-sync/ignore
 echo :junk >rules
 ln -s ../rules a/.shoalignore
-must sync --two-way --include 1 --exclude /kept/thesis.tmp a "$folder"
+must sync --two-way --include 1 --exclude /work/thesis.tmp a "$folder"
 warns '.shoalignore is not used: it is a symbolic link'
 holds "an option overrides the rules of the machine" is_not_stored Private/1
 must put rules "$folder.shoalignore"
-must rm -r -f "${folder}kept/"
+must rm -r -f "${folder}kept/" "${folder}work/"
 syncs "a directory is no junk, nor is a file that another rule ignores" 0 '.trashed == 6' a --allow-empty
-holds "one of them is gone" cat a/kept/thesis.tmp/draft a/kept/own.part >/dev/null
+holds "one of them is gone" cat a/work/thesis.tmp/draft a/kept/own.part >/dev/null
 
 begin plain/clutter/
 mkdir b

@@ -395,6 +395,8 @@ REPLACE(struct shoal_op *, shoal_bucket_list, struct shoal *s, const char *name)
 REPLACE(int, shoal_bucket_next, struct shoal_op *op, const struct shoal_bucket **ret) { return op->status; }
 REPLACE(uint64_t, shoal_connections, struct shoal *s) { return connections; }
 REPLACE(struct shoal_op *, shoal_connect, struct shoal *s) { return respond(begin(), NULL, 0); }
+REPLACE(struct shoal_op *, shoal_kv_list, struct shoal *s, const char *space, const char *prefix, const struct shoal_read_options *o) { return respond(begin(), NULL, 0); }
+REPLACE(int, shoal_key_next, struct shoal_op *op, const struct shoal_key **ret) { return SHOAL_DONE; }
 REPLACE(struct shoal_op *, shoal_kv_put, struct shoal *s, const char *space, const char *key, const void *value, size_t size, const struct shoal_write_options *o) { return respond(begin(), NULL, 0); }
 REPLACE(struct shoal_op *, shoal_health_check, struct shoal *s) { return NULL; }
 REPLACE(struct shoal_op *, shoal_op_set_timeout, struct shoal_op *op, uint64_t ms) { return op; }

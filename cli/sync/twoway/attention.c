@@ -9,15 +9,20 @@
 #include <unistd.h>
 
 #include "cli/bucket/keys.h"
+#include "cli/status/sync_machines.h"
 #include "cli/term/connect.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/shell_text.h"
+#include "cli/term/state_home.h"
 #include "cli/sync/twoway/user_command_internal.h"
 #include "cli/sync/twoway/status_internal.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/codec.h"
+#include "node/system/file_tree.h"
+#include "node/system/libc.h"
 #include "node/system/poller.h"
 #include "node/system/system.h"
 
@@ -25,6 +30,8 @@
 #define PUBLISH_TIMEOUT_MS 2000
 #define PUBLISH_EVERY_MS 60000 /* unless the problems have changed */
 #define PAUSE_MS 500           /* between two rounds */
+#define RERUN_MS 10000         /* doubled for each failure: the desktop may not be ready at a login */
+#define RERUNS_MAX 5
 #define NEVER UINT64_MAX
 #define MESSAGE_SIZE (4 * SYNC_TEXT_SIZE + SHELL_TEXT_SIZE)
 
@@ -49,6 +56,8 @@ struct attention {
     uint64_t since_ms[SYNC_PROBLEM_KINDS]; /* 0: there is no such problem */
     struct concern reported, published;
     uint64_t published_sync_ms, publish_after_ms;
+    uint64_t rerun_ms; /* of a failed command, or 0 */
+    unsigned reruns;
 };
 
 static bool is_same(struct concern a, struct concern b) {
@@ -69,7 +78,11 @@ static int put_summary(struct shoal *shoal, const char *space, const struct stat
     (void)snprintf(key, sizeof(key), "%016" PRIx64, news->id);
     struct shoal_op *op = shoal_kv_put(shoal, space, key, value, strlen(value), NULL);
     free(value);
-    return shoal_finish(shoal_op_set_timeout(op, PUBLISH_TIMEOUT_MS));
+    TRY(shoal_finish(shoal_op_set_timeout(op, PUBLISH_TIMEOUT_MS)));
+    if (news->is_first) {
+        sync_machines_drop_oldest(shoal, space, PUBLISH_TIMEOUT_MS);
+    }
+    return 0;
 }
 
 /* A login that may only read stores none. */
@@ -140,6 +153,44 @@ static void write_message(const struct sync_summary *summary, const char *direct
                    summary->directory, problems, SHELL_WORD(directory));
 }
 
+static bool run_with(const char *command, const char *directory, const char *kinds, const char *message,
+                     int interrupt_fd) {
+    const struct user_variable variables[] = {
+        {"SHOAL_SYNC_DIRECTORY", directory}, {"SHOAL_SYNC_PROBLEMS", kinds}, {"SHOAL_SYNC_MESSAGE", message}};
+    return user_command_run("--notify", command, variables, COUNT_OF(variables), COMMAND_TIMEOUT_MS, interrupt_fd);
+}
+
+/* The directory may be missing, so this goes by the path that the user has typed. */
+static void find_refusal_file(const char *directory, char out[PATH_MAX]) {
+    char name[HEX_SIZE(sizeof(uint64_t))];
+    (void)snprintf(name, sizeof(name), "%016" PRIx64, base_path_key(directory));
+    state_home_find("watchers", name, ".refused", out);
+}
+
+void attention_report_refusal(const char *directory, const char *command) {
+    char file[PATH_MAX], real[PATH_MAX], message[MESSAGE_SIZE];
+    find_refusal_file(directory, file);
+    if (!command || command[0] == '\0' || access(file, F_OK) == 0) {
+        return;
+    }
+    (void)snprintf(message, sizeof(message),
+                   "%s needs attention: its sync cannot start. To see why, run: shoal sync --two-way %s",
+                   sys_base_name(directory), SHELL_WORD(directory));
+    const char *path = realpath(directory, real) ? real : directory;
+    if (run_with(command, path, sync_problem_name(SYNC_ERROR), message, -1) && sys_make_parents(file, S_IRWXU)) {
+        sys_close(openat(AT_FDCWD, file, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
+    }
+}
+
+/* The end of that problem is news too. */
+static void take_refusal(struct attention *a) {
+    char file[PATH_MAX];
+    find_refusal_file(a->sync->params.directory->root, file);
+    if (unlinkat(AT_FDCWD, file, 0) == 0) {
+        a->reported.kinds |= (uint64_t)1 << SYNC_ERROR;
+    }
+}
+
 /* No text of it comes from the folder, so no other member can put a word into a careless command. */
 static void run_command(struct attention *a) {
     const char *root = a->sync->params.directory->root;
@@ -156,10 +207,11 @@ static void run_command(struct attention *a) {
         }
     }
     write_message(summary, directory, message);
-    const struct user_variable variables[] = {
-        {"SHOAL_SYNC_DIRECTORY", directory}, {"SHOAL_SYNC_PROBLEMS", kinds}, {"SHOAL_SYNC_MESSAGE", message}};
-    if (user_command_run("--notify", a->command, variables, COUNT_OF(variables), COMMAND_TIMEOUT_MS, a->interrupt_fd)) {
+    a->rerun_ms = 0;
+    if (run_with(a->command, directory, kinds, message, a->interrupt_fd)) {
         save_reported(a);
+    } else if (a->reruns < RERUNS_MAX) {
+        a->rerun_ms = sys_boot_ms() + ((uint64_t)RERUN_MS << a->reruns++);
     }
 }
 
@@ -193,14 +245,15 @@ static uint64_t find_concern(struct attention *a, uint64_t now_ms, struct concer
 static uint64_t report(struct attention *a, uint64_t now_ms) {
     struct concern concern;
     const uint64_t due_ms = find_concern(a, now_ms, &concern);
-    if (is_same(concern, a->reported) || (concern.kinds == 0 && due_ms != NEVER)) {
-        return due_ms;
+    const bool is_news = !is_same(concern, a->reported) && (concern.kinds != 0 || due_ms == NEVER);
+    if (is_news) {
+        a->reported = concern;
+        a->reruns = 0;
     }
-    a->reported = concern;
-    if (a->command) {
+    if (a->command && (is_news || (a->rerun_ms != 0 && now_ms >= a->rerun_ms))) {
         run_command(a);
     }
-    return due_ms;
+    return a->rerun_ms != 0 ? MIN(due_ms, a->rerun_ms) : due_ms;
 }
 
 /* ---- the thread -------------------------------------------------------------------------------------------------- */
@@ -240,6 +293,7 @@ struct attention *attention_start(struct two_way *sync, const char *command, int
     a->command = command && command[0] != '\0' ? command : NULL;
     a->interrupt_fd = interrupt_fd;
     load_reported(a);
+    take_refusal(a);
     if (!sys_waker_open(&a->waker) || pthread_create(&a->thread, NULL, attention_main, a) != 0) {
         cli_warning("cannot start a thread, so this watcher reports no problems");
         sys_waker_close(&a->waker);

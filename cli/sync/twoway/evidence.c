@@ -72,11 +72,23 @@ static int move_bookmark(struct two_way_pass *pass, struct evidence *e) {
     return evidence_use_bookmark(e, shoal, SHOAL_BOOKMARK_MOVE);
 }
 
+/* The name of a login may have been given to another swarm, whose members must not get these files. */
+static int allow_other_swarm(const struct two_way_pass *pass) {
+    if (!pass->sync->params.is_recalled || !base_has(&pass->sync->base, BASE_LAST_SWARM, 0)) {
+        return CLI_DONE;
+    }
+    cli_error("sync: %s was synced with another swarm; select that with -s, or name the folder %s to merge the "
+              "directory with this one",
+              pass->up.from, pass->up.to);
+    return CLI_FAILED;
+}
+
 static int read_history(struct two_way_pass *pass, struct known_history *h) {
     struct shoal *shoal = pass->up.target_side.shoal;
     struct shoal_digest swarm;
     TRY(cli_report_last(shoal_swarm_id(shoal, &swarm)));
     if (memcmp(&swarm, &h->evidence.swarm, sizeof(swarm)) != 0) {
+        TRY(allow_other_swarm(pass));
         *h = (struct known_history){.evidence = {.folder = pass->up.to, .swarm = swarm}, .is_other_swarm = true};
     }
     TRY(move_bookmark(pass, &h->evidence));

@@ -56,6 +56,7 @@ struct two_way {
     struct tree_kind_ops source_kind;
     char host[HOST_NAME_MAX + 1];
     int watcher_lock;
+    bool has_patterns; /* among its options */
     pthread_mutex_t mutex;
 
     /* home.c. These descriptors are open only during passes, so that the disk can be unmounted. */

@@ -309,7 +309,7 @@ static const char *why_it_stays(const struct merge_item *directory) {
         return "it was deleted on another machine, but has ignored files here; move or delete them";
     }
     return "it was deleted here, but stays in the folder for its ignored files; ignore it too, or delete it with "
-           "'shoal rm -r'";
+           "'shoal rm -r FOLDER/PATH'";
 }
 
 static void plan_directory(struct merge *m, struct merge_item *item) {

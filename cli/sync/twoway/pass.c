@@ -222,7 +222,11 @@ void pass_repeat_whole(struct two_way_pass *pass) {
 int pass_begin(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     pass->is_entered = true;
+    const uint64_t generation = sync->generation;
     TRY(home_enter(sync));
+    if (generation != sync->generation && !scope_is_whole(&pass->scope)) {
+        pass_repeat_whole(pass); /* Another process has written the base, and may have solved any problem. */
+    }
     pass->up.source_side.root = sync->root;
     TRY(ignore_begin(pass));
     TRY(connect_pass(pass));

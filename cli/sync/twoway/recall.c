@@ -11,7 +11,7 @@
 #define HOME_SWARM "swarm"
 
 /* The keys of BASE_FOLDER in that file. The numbers are stored. */
-enum recalled { RECALLED_FOLDER, RECALLED_LOGIN, RECALLED_DATA, RECALLED_KINDS };
+enum recalled { RECALLED_FOLDER, RECALLED_LOGIN, RECALLED_DATA, RECALLED_PATTERNS, RECALLED_KINDS };
 
 /* Follows the order of shoal_open_options. Credentials from the environment have no name. */
 static const char *find_login(const struct cli_args *args, char out[PATH_MAX]) {
@@ -35,6 +35,7 @@ bool recall_save(const struct two_way *sync) {
     } else {
         texts[RECALLED_DATA] = realpath(args->dir, swarm);
     }
+    texts[RECALLED_PATTERNS] = sync->has_patterns ? "" : NULL;
     (void)base_file_read(sync->home, HOME_SWARM, &base);
     for (enum recalled key = 0; key < RECALLED_KINDS; key++) {
         if (texts[key]) {
@@ -72,6 +73,7 @@ bool recall_read(const char *directory, struct recalled_folder *out) {
     if (is_read) {
         copy_row(&base, RECALLED_LOGIN, out->login, sizeof(out->login));
         copy_row(&base, RECALLED_DATA, out->data, sizeof(out->data));
+        out->has_patterns = base_has(&base, BASE_FOLDER, RECALLED_PATTERNS);
     }
     base_release(&base);
     const char *slash = strrchr(out->folder, '/');

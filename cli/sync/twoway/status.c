@@ -108,7 +108,7 @@ void status_open(struct two_way *sync) {
     sync->status = calloc(1, sizeof(*sync->status));
     CHECK(sync->status && pthread_mutex_init(&sync->status->mutex, NULL) == 0);
     struct sync_summary *summary = &sync->status->news.summary;
-    (void)status_read(root, summary);
+    sync->status->news.is_first = !status_read(root, summary);
     sync_copy_text(sync->host, summary->machine);
     sync_copy_text(sys_base_name(realpath(root, real) ? real : root), summary->directory);
 }
@@ -188,7 +188,7 @@ static bool judge(const struct two_way_pass *pass, const struct merge_item *item
     }
     if (is_open && item->step == STEP_HOLD) {
         *ret_kind = item->has_content ? NO_PROBLEM : SYNC_HOLD;
-        *ret_detail = item->entry[SIDE_LOCAL] ? "it is missing in the folder" : "it is missing here";
+        *ret_detail = status_describe_hold(item->entry[SIDE_LOCAL] != NULL);
         return true;
     }
     if (is_open && item->step == STEP_WAIT && pass->merge.refused_losses > 0) {
@@ -386,7 +386,8 @@ void status_end_pass(const struct two_way_pass *pass, int exit_code) {
     struct sync_status *status = lock(pass->sync);
     drop_running(status, pass);
     status->news.id = pass->sync->identity;
-    if (status->has_stopped || interrupt_came(pass->hooks.interrupt_fd)) {
+    const bool is_mistyped = exit_code == CLI_USAGE && !pass->sync->params.watches;
+    if (status->has_stopped || is_mistyped || interrupt_came(pass->hooks.interrupt_fd)) {
         unlock(status);
         return;
     }

@@ -15,6 +15,7 @@ void status_note_stop(struct two_way *sync, enum sync_problem kind, int exit_cod
 struct recalled_folder {
     char folder[SHOAL_NAME_MAX + 1];
     char login[NAME_MAX + 1], data[CLI_DIR_MAX]; /* at most one is not empty */
+    bool has_patterns;                           /* among the options of the last run */
 };
 bool recall_read(const char *directory, struct recalled_folder *out); /* recall.c */
 
@@ -23,5 +24,7 @@ bool recall_read(const char *directory, struct recalled_folder *out); /* recall.
 struct attention;
 struct attention *attention_start(struct two_way *sync, const char *command, int interrupt_fd);
 void attention_stop(struct attention *attention, int exit_code);
+/* Lets the command report that a watcher cannot start, once until one has started. */
+void attention_report_refusal(const char *directory, const char *command);
 
 #endif

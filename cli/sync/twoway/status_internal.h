@@ -14,11 +14,16 @@ void status_note_progress(const struct two_way_pass *pass); /* before each batch
 void status_note_problems(struct two_way_pass *pass);       /* before their causes are printed and cleared */
 void status_end_pass(const struct two_way_pass *pass, int exit_code);
 
+static inline const char *status_describe_hold(bool is_local) {
+    return is_local ? "it is missing in the folder" : "it is missing here";
+}
+
 struct status_news {
     struct sync_summary summary;
     uint64_t paths; /* changes with the set of conflicts and notices */
     bool knows_paths;
-    uint64_t id; /* of the directory; 0: it has no home yet */
+    bool is_first; /* no earlier run has left a status */
+    uint64_t id;   /* of the directory; 0: it has no home yet */
 };
 /* Returns false until a pass has ended. Each later change wakes the waker, which may be NULL. */
 bool status_get(struct two_way *sync, struct status_news *out);

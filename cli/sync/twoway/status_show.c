@@ -34,8 +34,11 @@ static bool is_outgoing(const struct two_way *sync, const struct tree_entry *ent
     const uint64_t stamp =
         stamp_of_local(&sync->volume, entry->inode, entry->size, entry->metadata.mtime_ns, entry->ctime_ns);
     struct agreed_row row;
-    if (rows_get(&sync->base, rows_key((struct row_path){entry->path, false}), entry->path, &row) &&
-        row.stamp[SIDE_LOCAL] == stamp) {
+    const bool has_row = rows_get(&sync->base, rows_key((struct row_path){entry->path, false}), entry->path, &row);
+    if (has_row && row.mark == ROW_COPIED) {
+        return row.size != entry->size || row.time_ns[SIDE_LOCAL] != entry->metadata.mtime_ns;
+    }
+    if (has_row && row.stamp[SIDE_LOCAL] == stamp) {
         return false;
     }
     return !S_ISREG(entry->metadata.mode) || !secret_file_at(sync->root, entry->path, entry->size);
@@ -44,8 +47,14 @@ static bool is_outgoing(const struct two_way *sync, const struct tree_entry *ent
 static void count_deletion(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
     struct directory_status *s = ctx;
     (void)key;
-    if (!path.is_directory && !row->is_held && row->mark == ROW_UNMARKED) {
-        s->deletions += !entries_find(s->local, path.path, false);
+    const bool is_local = entries_find(s->local, path.path, path.is_directory) != NULL;
+    if (row->mark != ROW_UNMARKED) {
+        return;
+    }
+    if (row->is_held) {
+        sync_problems_add(&s->summary.problems[SYNC_HOLD], path.path, status_describe_hold(is_local));
+    } else {
+        s->deletions += !path.is_directory && !is_local;
     }
 }
 
@@ -53,12 +62,14 @@ static void add_notice(void *ctx, const char *path, const char *new_path) {
     sync_problems_add(ctx, path, new_path);
 }
 
-/* A user resolves conflicts and notices in the directory, so these do not wait for the next pass. */
+/* A user resolves conflicts and notices in the directory, so these do not wait for the next pass. The base has the
+ * holds of any run. */
 static void compare_with_base(struct directory_status *s) {
     struct two_way *sync = s->pass->sync;
     struct sync_problems *conflicts = &s->summary.problems[SYNC_CONFLICT], *renames = &s->summary.problems[SYNC_RENAME];
     sync_problems_clear(conflicts);
     sync_problems_clear(renames);
+    sync_problems_clear(&s->summary.problems[SYNC_HOLD]);
     notice_each(sync, add_notice, renames);
     for (size_t i = 0; i < s->local->count; i++) {
         const struct tree_entry *entry = s->local->all[i];
@@ -108,14 +119,17 @@ static void print_files(const char *label, uint64_t files, uint64_t bytes) {
     printf("%-14s%" PRIu64 " file%s, %s", label, files, files == 1 ? "" : "s", size);
 }
 
-static void print_advice(enum sync_problem kind, const char *directory) {
+static void print_advice(enum sync_problem kind, const char *directory, const char *login) {
     if (kind == SYNC_LOGIN) {
-        puts("  Get a new ticket from the swarm's operator, and run 'shoal login'.");
+        puts("  Get a new ticket from the swarm's operator. Run these two commands, and start the watcher again:");
+        printf("    shoal logout %s\n", SHELL_WORD(login));
+        printf("    shoal login --as %s <TICKET\n", SHELL_WORD(login));
     } else if (kind == SYNC_HOLD) {
         printf("  To copy them back: shoal sync --two-way --restore-held %s\n", SHELL_WORD(directory));
         printf("  To delete them:    shoal sync --two-way --allow-empty %s\n", SHELL_WORD(directory));
     } else if (kind == SYNC_SPACE) {
-        puts("  Free some space, or ignore a directory on this machine.");
+        puts("  Free some space. To keep a directory off this machine, add its path to " IGNORE_OWN_PATH ",");
+        puts("  sync once, and then delete it here.");
     } else if (kind == SYNC_CONFLICT) {
         puts("  Each is one of two versions of a file. Keep the right one, and delete the other.");
     } else if (kind == SYNC_RENAME) {
@@ -141,10 +155,11 @@ static void print_problems(enum sync_problem kind, const struct sync_problems *p
 static void print_text(const struct directory_status *s) {
     const struct sync_summary *summary = &s->summary;
     const char *directory = s->pass->up.from, *folder = s->pass->up.to;
+    const char *login = s->pass->sync->params.folder->swarm->swarm;
     printf("%-14s", "folder");
     format_name(stdout, folder, strlen(folder));
     putchar('\n');
-    print_time("last sync", summary->last_sync_ms, summary->is_offline ? "; the swarm has been unreachable since" : "");
+    print_time("last sync", summary->last_sync_ms, summary->is_offline ? "; now the swarm is unreachable" : "");
     print_time("last success", summary->last_success_ms, "");
     print_files("to store", s->outgoing_files, s->outgoing_bytes);
     if (s->deletions > 0) {
@@ -156,7 +171,7 @@ static void print_text(const struct directory_status *s) {
     for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
         if (summary->problems[kind].count > 0) {
             print_problems(kind, &summary->problems[kind]);
-            print_advice(kind, directory);
+            print_advice(kind, directory, login ? login : "default");
         }
     }
 }

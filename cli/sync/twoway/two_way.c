@@ -45,6 +45,7 @@ int two_way_open(const struct two_way_params *params, struct two_way **ret_sync)
     store_init_source(sync);
     (void)gethostname(sync->host, sizeof(sync->host) - 1);
     params->options->one_file_system = true;
+    sync->has_patterns = params->options->filter.count > 0;
     TRY(exclude_own_names(&params->options->filter));
     /* The mode of the root does not travel, and the other machines may rely on a private one. */
     const mode_t mode = SYS_HAS_MODES ? S_IRWXU : ACCESSPERMS;

@@ -10,6 +10,7 @@ struct two_way_params {
     struct tree_options *options;
     const struct tree *directory, *folder;
     bool watches, no_hold, restores_held;
+    bool is_recalled; /* No user has named the folder or the swarm, so that must be the one of the base. */
 };
 
 /* These two print errors and return an exit code. The arguments must outlive the sync, which must be closed

@@ -99,7 +99,7 @@ static int spawn(uv_loop_t *loop, struct user_process *p, const char *command, c
                                           .file = words[0],
                                           .args = arguments,
                                           .env = environment,
-                                          .cwd = "/",
+                                          .cwd = SYS_SHELL_DIRECTORY,
                                           .flags = SYS_HAS_PROCESS_GROUPS ? UV_PROCESS_DETACHED : 0,
                                           .stdio_count = COUNT_OF(stdio),
                                           .stdio = stdio};

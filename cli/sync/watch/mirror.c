@@ -281,8 +281,9 @@ int mirror_open(struct mirror *mirror, const struct mirror_options *options, str
     dirty_init(&mirror->dirty, options->rescan_ms ? options->rescan_ms : RESCAN_DEFAULT_MS, sys_boot_ms());
     if (options->two_way) {
         mirror->dirty.skips_listed = true;
-        return two_way_open(&(const struct two_way_params){tree, source, target, true, options->no_hold, false},
-                            &mirror->two_way);
+        return two_way_open(
+            &(const struct two_way_params){tree, source, target, true, options->no_hold, false, options->is_recalled},
+            &mirror->two_way);
     }
     pair_open(&mirror->pair, (struct pair_mode){.is_mirror = true, .no_hold = options->no_hold}, tree, source, target);
     return source->swarm ? mirror_source_load(mirror, options) : CLI_DONE;
@@ -410,6 +411,8 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
     int exit_code = mirror_open(&mirror, options, tree, source, target);
     if (exit_code == CLI_DONE) {
         exit_code = run_until_stopped(&mirror, options);
+    } else {
+        attention_report_refusal(source->root, options->notify);
     }
     mirror_close(&mirror);
     return exit_code;

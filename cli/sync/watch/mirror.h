@@ -7,6 +7,7 @@
 struct mirror_options {
     bool watch, two_way;
     bool hold, no_hold, restore_held;
+    bool is_recalled;           /* see two_way_params */
     uint64_t rescan_ms;         /* 0: the default */
     const char *metrics_listen; /* or NULL */
     const char *notify;         /* or NULL */

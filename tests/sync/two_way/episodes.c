@@ -200,6 +200,7 @@ static bool run_other_in_time(void) {
 static void confirmation_meets_a_run(void) {
     begin("another machine runs beside a confirmation", NO_WRITER);
     share_bulk();
+    save_as(FOLDER, CONFIRMED_PATH, e.contents[0], SIZE); /* A run reads only a record that it has listed. */
     remove_files(ANNA, "many", MANY);
     const bool is_inner = one_in(2);
     e.other = (struct run_plot){.machine = is_inner ? ANNA : BEN, .allows_empty = is_inner};
@@ -210,6 +211,12 @@ static void confirmation_meets_a_run(void) {
         (void)run(ANNA, true);
     }
     expect_deletion(SLEEPER, 0);
+}
+
+static void confirmations_meet_runs(void) {
+    for (int i = 0; i < FEW; i++) {
+        confirmation_meets_a_run();
+    }
 }
 
 static void later_loss_stays_held(void) {
@@ -435,10 +442,10 @@ static void rename_misses_an_edit(void) {
 
 void episodes_run_one(void) {
     static void (*const episodes[])(void) = {
-        confirmation_travels,   another_loss_stays_held,   later_loss_stays_held,    standing_option_confirms_nothing,
-        record_is_corrupt,      rules_precede_a_first_run, shared_rule_ends,         own_rule_begins_during_a_run,
-        junk_meets_a_deletion,  clutter_differs,           rename_is_local,          rename_misses_an_edit,
-        edit_precedes_a_rename, earlier_deletion_follows,  confirmation_meets_a_run, rules_conflict};
+        confirmation_travels,   another_loss_stays_held,   later_loss_stays_held,   standing_option_confirms_nothing,
+        record_is_corrupt,      rules_precede_a_first_run, shared_rule_ends,        own_rule_begins_during_a_run,
+        junk_meets_a_deletion,  clutter_differs,           rename_is_local,         rename_misses_an_edit,
+        edit_precedes_a_rename, earlier_deletion_follows,  confirmations_meet_runs, rules_conflict};
     episodes[model_draw(COUNT_OF(episodes))]();
     world_settle();
 }
