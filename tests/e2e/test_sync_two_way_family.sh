@@ -208,7 +208,8 @@ must sync --two-way --include 1 --exclude /work/thesis.tmp a "$folder"
 warns '.shoalignore is not used: it is a symbolic link'
 holds "an option overrides the rules of the machine" is_not_stored Private/1
 must put rules "$folder.shoalignore"
-must rm -r -f "${folder}kept/" "${folder}work/"
+must rm -r -f "${folder}kept/"
+must rm -r -f "${folder}work/"
 syncs "a directory is no junk, nor is a file that another rule ignores" 0 '.trashed == 6' a --allow-empty
 holds "one of them is gone" cat a/work/thesis.tmp/draft a/kept/own.part >/dev/null
 

@@ -16,6 +16,7 @@ struct directory_status {
     struct two_way_pass *pass;
     const struct tree_entries *local;
     struct sync_summary summary;
+    struct sync_problems holds; /* of the base */
     uint64_t outgoing_files, outgoing_bytes, deletions;
 };
 
@@ -52,7 +53,7 @@ static void count_deletion(void *ctx, uint64_t key, struct row_path path, const 
         return;
     }
     if (row->is_held) {
-        sync_problems_add(&s->summary.problems[SYNC_HOLD], path.path, status_describe_hold(is_local));
+        sync_problems_add(&s->holds, path.path, status_describe_hold(is_local));
     } else {
         s->deletions += !path.is_directory && !is_local;
     }
@@ -62,14 +63,12 @@ static void add_notice(void *ctx, const char *path, const char *new_path) {
     sync_problems_add(ctx, path, new_path);
 }
 
-/* A user resolves conflicts and notices in the directory, so these do not wait for the next pass. The base has the
- * holds of any run. */
+/* A user resolves conflicts and notices in the directory, so these do not wait for the next pass. */
 static void compare_with_base(struct directory_status *s) {
     struct two_way *sync = s->pass->sync;
     struct sync_problems *conflicts = &s->summary.problems[SYNC_CONFLICT], *renames = &s->summary.problems[SYNC_RENAME];
     sync_problems_clear(conflicts);
     sync_problems_clear(renames);
-    sync_problems_clear(&s->summary.problems[SYNC_HOLD]);
     notice_each(sync, add_notice, renames);
     for (size_t i = 0; i < s->local->count; i++) {
         const struct tree_entry *entry = s->local->all[i];
@@ -83,6 +82,9 @@ static void compare_with_base(struct directory_status *s) {
     }
     unseen_mark_hidden(&sync->base, s->local);
     rows_each(&sync->base, BASE_AGREED, count_deletion, s);
+    if (s->summary.problems[SYNC_HOLD].count == 0) {
+        s->summary.problems[SYNC_HOLD] = s->holds; /* Release 0.8.0 writes no summary. */
+    }
 }
 
 static int list_directory(struct two_way_pass *pass) {
