@@ -18,6 +18,9 @@
 /* The sender of a rename reads the file before it removes the old path. A copy with the same time waits as long. */
 #define RENAME_WAIT_MS 3000
 #define RENAME_BYTES_PER_MS 50000
+/* While many files arrive, each pass lists the whole tree. The pause lets one listing serve more of them. */
+#define CROWD_ITEMS 256
+#define CROWD_PAUSE_MS 1500
 
 /* These rules come first, so that no --include takes the names back. */
 static int exclude_own_names(struct filter *filter) {
@@ -244,7 +247,7 @@ static bool is_echo(const struct two_way *sync, const struct tree_path *marked) 
     return row.stamp[SIDE_LOCAL] == read_stamp(&sync->volume, &st);
 }
 
-/* Returns NULL if no path needs a pass. */
+/* Returns NULL if no path needs a pass. The background marks its own paths again when it returns them. */
 static struct two_way_pass *new_pass_without_echoes(struct two_way *sync, struct tree_pass hooks) {
     if (!hooks.paths) {
         return pass_new(sync, &hooks);
@@ -253,7 +256,8 @@ static struct two_way_pass *new_pass_without_echoes(struct two_way *sync, struct
     size_t count = 0;
     CHECK(paths);
     for (size_t i = 0; i < hooks.path_count; i++) {
-        if (!is_echo(sync, &hooks.paths[i])) {
+        const uint64_t key = rows_key((struct row_path){hooks.paths[i].path, false});
+        if (!background_has_claimed(sync, key) && !is_echo(sync, &hooks.paths[i])) {
             paths[count++] = hooks.paths[i];
         }
     }
@@ -289,6 +293,7 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     hooks->counts.removed = pass->counts.removed + pass->counts.trashed;
     hooks->counts.failed = pass->counts.failed;
     outlook->rename_wait_ms = rename_wait_ms(pass);
+    outlook->pause_ms = has_bulk && pass->merge.count >= CROWD_ITEMS ? CROWD_PAUSE_MS : 0;
     *ret_is_heavy = pass->merge.count + pass->merge.omitted >= HEAVY_ITEMS;
     if (!has_bulk || !background_start(pass)) {
         if (exit_code == CLI_DONE) {

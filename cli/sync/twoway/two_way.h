@@ -22,6 +22,7 @@ int two_way_run_once(struct two_way *sync);
 struct two_way_outlook {
     bool is_busy;            /* in the background, whose end causes a further pass */
     uint64_t rename_wait_ms; /* for the old paths of the files that it has postponed */
+    uint64_t pause_ms;       /* before the next pass */
 };
 
 /* Runs one pass of a watcher, like tree_sync. Its bulk continues in a thread of its own, which calls `again` and

@@ -218,6 +218,7 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     dirty_note_background(mirror_lock(mirror), mirror->outlook.is_busy);
     dirty_end(&mirror->dirty, exit_code == CLI_DONE, sys_boot_ms());
     dirty_extend_quiet(&mirror->dirty, mirror->outlook.rename_wait_ms);
+    mirror->dirty.resume_ms = MAX(mirror->dirty.resume_ms, sys_boot_ms() + mirror->outlook.pause_ms);
     const bool holds = hold_is_active(&mirror->pair.past) || mirror->pair.held > 0;
     mirror->dirty.retries_for_deletions = mirror->two_way || (holds && pass.counts.failed == 0);
     if (exit_code == CLI_DONE) {
