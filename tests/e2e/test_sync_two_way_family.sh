@@ -213,6 +213,13 @@ must rm -r -f "${folder}work/"
 syncs "a directory is no junk, nor is a file that another rule ignores" 0 '.trashed == 6' a --allow-empty
 holds "one of them is gone" cat a/work/thesis.tmp/draft a/kept/own.part >/dev/null
 
+begin plain/rival/
+must put rules "${folder}kept"
+syncs "a file does not give way under a name that is left out" 1 '.removed == 0' a --only /kept
+warns 'rename one of the two'
+mv a/kept a/other
+syncs "the remedy helps" 0 '.fetched == 1' a --only /kept
+
 begin plain/clutter/
 mkdir b
 echo one >a/.DS_Store

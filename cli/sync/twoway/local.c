@@ -211,11 +211,26 @@ static void fail_to_create(const struct two_way_pass *pass, struct merge_item *i
     }
 }
 
+/* The stored file is removed once it has arrived under its conflict name, so that name must travel. */
+static bool check_conflict_name(const struct two_way_pass *pass, struct merge_item *item) {
+    const struct tree_entry *stored = item->entry[SIDE_STORED];
+    const char *own = sys_base_name(stored->path);
+    struct filter filter = pass->up_options.filter;
+    char name[NAME_MAX + 1], path[PATH_MAX];
+    conflict_name(own, &(const struct conflict_naming){pass->sync->host, stored->digest, 0, NAME_MAX}, name);
+    (void)snprintf(path, sizeof(path), "%.*s%s", (int)(own - stored->path), stored->path, name);
+    if (filter_judge(&filter, path, false) != FILTER_TAKEN) {
+        item->state = ITEM_FAILED;
+        item->cause = "a directory has this name here, and a conflict copy would be left out; rename one of the two";
+    }
+    return item->state == ITEM_OPEN;
+}
+
 bool local_check(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {
     const struct tree_entry *local = item->entry[SIDE_LOCAL];
     struct stat st;
     if (item->step == STEP_FETCH_ASIDE) {
-        return true;
+        return check_conflict_name(pass, item);
     }
     if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return (!local && errno == ENOENT) || item_fail(item, errno) == CLI_DONE;

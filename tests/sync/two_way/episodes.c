@@ -394,7 +394,7 @@ static void rename_is_local(void) {
         if (one_in(2)) {
             world_cut_power();
         }
-        for (size_t i = 0; i < MANY && one_in(2); i++) {
+        for (size_t i = one_in(4) ? MANY : 0; i < MANY; i++) {
             save_as(FOLDER, numbered("many", i), e.contents[i], SIZE);
         }
         return;
@@ -403,6 +403,13 @@ static void rename_is_local(void) {
     expect_files(BEN, "many/", 0, "an old path stays");
     if (folder_bytes_read != bytes_before || disk_count_trashed(0) != 0) {
         model_fail("a renamed file is downloaded, or moved to the trash");
+    }
+}
+
+static void renames_are_local(void) {
+    for (int i = 0; i < FEW; i++) {
+        rename_is_local();
+        world_settle();
     }
 }
 
@@ -444,7 +451,7 @@ void episodes_run_one(void) {
     static void (*const episodes[])(void) = {
         confirmation_travels,   another_loss_stays_held,   later_loss_stays_held,   standing_option_confirms_nothing,
         record_is_corrupt,      rules_precede_a_first_run, shared_rule_ends,        own_rule_begins_during_a_run,
-        junk_meets_a_deletion,  clutter_differs,           rename_is_local,         rename_misses_an_edit,
+        junk_meets_a_deletion,  clutter_differs,           renames_are_local,       rename_misses_an_edit,
         edit_precedes_a_rename, earlier_deletion_follows,  confirmations_meet_runs, rules_conflict};
     episodes[model_draw(COUNT_OF(episodes))]();
     world_settle();
