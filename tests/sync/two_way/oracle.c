@@ -83,12 +83,23 @@ static void find_present(bool counts_slots, bool doubts_moves, bool out[CONTENTS
     }
 }
 
+/* A move to an ignored path deletes the old one everywhere, so the copies that other disks still have do not count. */
+static bool has_lost_ignored_file(size_t side, uint64_t content) {
+    static struct model_listing after, stored;
+    if (!world_has_rules() || !was_moved[content]) {
+        return false;
+    }
+    world_list(side, &after);
+    world_list(FOLDER, &stored);
+    return side != FOLDER && count_copies(&after, content) == 0 && count_copies(&stored, content) == 0;
+}
+
 void oracle_side_harmed(size_t side, const struct model_listing *before) {
     bool is_present[CONTENTS_MAX];
     find_present(false, side == FOLDER, is_present);
     for (const struct model_file *f = before->files; f < before->files + before->count; f++) {
         if (f->content < CONTENTS_MAX && (is_of_user(f) || !f->is_durable)) {
-            must_survive[f->content] &= is_present[f->content];
+            must_survive[f->content] &= is_present[f->content] && !has_lost_ignored_file(side, f->content);
         }
     }
 }

@@ -25,6 +25,7 @@ bool world_is_running(size_t machine);
 bool world_has_raced(void);  /* A user has changed this disk during the present run. */
 bool world_was_killed(void); /* An earlier run of this machine was. */
 bool world_lacks_disk(void); /* A sync then fills the bare mount point. */
+bool world_has_rules(void);
 
 bool is_of_user(const struct model_file *file);
 void oracle_reset(const struct shared_setup *setup);

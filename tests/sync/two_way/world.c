@@ -84,6 +84,10 @@ bool world_was_killed(void) {
     return w.machines[w.current].was_killed;
 }
 
+bool world_has_rules(void) {
+    return w.has_rules;
+}
+
 bool world_lacks_disk(void) {
     return w.machines[w.current].is_away;
 }
