@@ -343,7 +343,7 @@ static int fetch_file(struct two_way_pass *pass, struct pool_worker *worker, str
         exit_code = S_ISLNK(f.stored->metadata.mode) ? write_link(&f) : reuse_or_download(&f);
     }
     sys_close(f.parent);
-    if (item->state == ITEM_FAILED && item->received_bytes > 0) {
+    if (item->state == ITEM_FAILED && part_is_resumable(pass->sync, item)) {
         part_remove(pass->sync, item); /* This disk may never take the file. */
     }
     item->received_bytes = f.size;

@@ -391,7 +391,24 @@ void local_trash_junk(const struct two_way_pass *pass, const struct merge_item *
 
 /* ---- directories and metadata ------------------------------------------------------------------------------------ */
 
-/* A write during this step could hide behind the new stamp, so the next pass reads the file again. */
+/* A write during this step could hide behind the new stamp, so the next pass reads the file again. Returns an errno. */
+static int finish_metadata(struct merge_item *item, int fd) {
+    const struct tree_entry *stored = item->entry[SIDE_STORED];
+    struct stat st;
+    if (!stored->is_directory && stored->metadata.mode != 0) {
+        if (metadata_set_time(fd, NULL, stored->metadata.mtime_ns) != 0 || fstat(fd, &st) != 0) {
+            return errno;
+        }
+        item->local_time_ns = metadata_time_of(&st.st_mtim);
+    }
+    item->stamp[SIDE_LOCAL] = 0;
+    if (stored->is_directory && item->step == STEP_FETCH) {
+        item->must_flush = true; /* It has never had a wider mode, so it can wait for its content. */
+        return 0;
+    }
+    return fsync(fd) == 0 || errno == EINVAL ? 0 : errno;
+}
+
 static int set_metadata(const struct two_way_pass *pass, struct merge_item *item, int fd) {
     const struct tree_entry *stored = item->entry[SIDE_STORED];
     struct stat st;
@@ -406,21 +423,15 @@ static int set_metadata(const struct two_way_pass *pass, struct merge_item *item
     if (has_modes && item->mode == MODE_UNKNOWN) {
         item->mode = mode;
     }
-    if (has_modes && item->local_mode != item->mode && fchmod(fd, (st.st_mode & S_ISGID) | item->mode) != 0) {
+    const bool changes_mode = has_modes && item->local_mode != item->mode;
+    if (changes_mode && fchmod(fd, (st.st_mode & S_ISGID) | item->mode) != 0) {
         return errno;
     }
-    if (!stored->is_directory && stored->metadata.mode != 0) {
-        if (metadata_set_time(fd, NULL, stored->metadata.mtime_ns) != 0 || fstat(fd, &st) != 0) {
-            return errno;
-        }
-        item->local_time_ns = metadata_time_of(&st.st_mtim);
+    const int error = finish_metadata(item, fd);
+    if (error != 0 && changes_mode) {
+        (void)fchmod(fd, st.st_mode & ALLPERMS); /* No row has the new mode, so it would look like a user's change. */
     }
-    item->stamp[SIDE_LOCAL] = 0;
-    if (stored->is_directory && item->step == STEP_FETCH) {
-        item->must_flush = true; /* It has never had a wider mode, so it can wait for its content. */
-        return 0;
-    }
-    return fsync(fd) == 0 || errno == EINVAL ? 0 : errno;
+    return error;
 }
 
 static void adjust(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {

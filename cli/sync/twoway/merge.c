@@ -361,6 +361,9 @@ static bool lacks_name(const struct merge_item *item, const struct merge_item *r
 /* If both need the name, the file gives way. */
 static void share_name(struct merge_item *file, struct merge_item *directory) {
     const bool is_known = directory->state == ITEM_OPEN || directory->state == ITEM_DONE;
+    if (file->state == ITEM_OPEN && file->entry[SIDE_LOCAL] && directory->entry[SIDE_LOCAL]) {
+        file->state = ITEM_STALE; /* One has replaced the other during the scan. */
+    }
     const bool stays = !step_deletes(file->step) && file->step != STEP_HOLD && file->step != STEP_WAIT;
     if (file->state == ITEM_OPEN && stays && is_known) {
         if (has_both(directory) || step_copies(directory->step)) {
