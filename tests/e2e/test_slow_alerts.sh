@@ -88,9 +88,13 @@ cron_mails 'result="no_space"} 1' || fail "cron does not report a refused put"
 ok "cron reports a refused put once"
 kill_nodes 1 2 3
 
+old_lines=$(wc -l <"$work/systemd.log")
+has_new_verdict() {
+    tail -n "+$((old_lines + 1))" "$work/systemd.log" | grep -qE '^STATUS=node 1 .*: (ok|degraded)'
+}
 SHOAL_DATA=$work/served SHOAL_ARCS=4 SHOAL_LISTEN=127.0.0.1:0 SHOAL_S3_LISTEN=127.0.0.1:0 SHOAL_WEB_LISTEN=127.0.0.1:0 \
     SHOAL_PROBE_LISTEN=127.0.0.1:0 NOTIFY_SOCKET=$work/systemd "$real" serve >"$work/served.log" 2>&1 &
 echo $! >"$work/served.pid"
 pids="$pids $!"
-wait_for 60 "the status line of shoal serve" status_line_has 1 ': (ok|degraded)'
+wait_for 60 "the status line of shoal serve" has_new_verdict
 ok "shoal serve passes on the verdict of its node"

@@ -587,7 +587,7 @@ def test_the_failover_drill(sites, locked):
     sites.fill("photos", locked)
     text, _ = follow_manual(sites, "Set up a standby")
     unit = dict(re.findall(r"^(\w+)=(.*)", (SOURCE / "cli/packaging/shoal-mirror@.service").read_text(), re.MULTILINE))
-    options = re.search("MIRROR_OPTIONS=([^']*)", text)[1]
+    options = re.search("MIRROR_OPTIONS='([^']*)", text)[1]
     command = [*unit["ExecStart"].replace("$MIRROR_OPTIONS", options).split()[1:], "--rescan", "1s"]
     final_statuses = 0, int(unit["RestartPreventExitStatus"])
 

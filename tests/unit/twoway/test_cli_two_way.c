@@ -259,6 +259,24 @@ TEST(a_confirmation_ends_no_hold_of_stored_files) {
     end(&c);
 }
 
+TEST(a_torn_scan_causes_no_conflict) {
+    struct merge_case c;
+    struct tree_scope scope;
+    begin(&c, "");
+    merge_release(&c.merge);
+    list(&c, SIDE_LOCAL, "d");
+    entries_add(&c.listings[SIDE_LOCAL], "d", true)->metadata.mode = S_IFDIR | 0755;
+    entries_finish(&c.listings[SIDE_LOCAL]);
+    scope_init(&scope, NULL, 0);
+    merge_begin(&c.merge, (struct tree_entries *[]){&c.listings[0], &c.listings[1]}, &scope, &(struct filter){0});
+    scope_release(&scope);
+    assert_false(merge_admit(&c.merge, (struct batch_limits){UINT64_MAX, UINT64_MAX}));
+    merge_plan_files(&c.merge);
+    merge_plan_directories(&c.merge);
+    assert_int_equal(merge_first(&c.merge)->state, ITEM_STALE);
+    end(&c);
+}
+
 /* A letter's file has as many bytes as its code. Returns the files that are not left to the background. */
 static const char *admit_small(struct merge_case *c, const char *local, const char *stored,
                                struct batch_limits limits) {
