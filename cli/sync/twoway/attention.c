@@ -1,5 +1,5 @@
-/* Reports a directory's summary to its user's command, and to the swarm. A watcher does both in a thread of its own, so
- * that neither delays a pass. */
+/* Reports a directory's summary to its user's command, and to the swarm. A watcher reports its problems in a thread of
+ * its own, so that they delay no pass. */
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -55,7 +55,7 @@ struct attention {
     struct status_news news;
     uint64_t since_ms[SYNC_PROBLEM_KINDS]; /* 0: there is no such problem */
     struct concern reported, published;
-    uint64_t published_sync_ms, publish_after_ms;
+    uint64_t retry_ms; /* of a failed put */
     uint64_t rerun_ms; /* of a failed command, or 0 */
     unsigned reruns;
 };
@@ -85,42 +85,44 @@ static int put_summary(struct shoal *shoal, const char *space, const struct stat
     return 0;
 }
 
-/* A login that may only read stores none. */
-void attention_publish(const struct two_way_pass *last) {
+/* The pass has a connection already, so this costs little traffic. A login that may only read stores none. */
+void attention_publish(const struct two_way_pass *pass) {
+    struct two_way *sync = pass->sync;
     char space[SHOAL_SPACE_NAME_MAX + 1];
-    struct shoal *shoal = last->up.target_side.shoal;
+    struct shoal *shoal = pass->up.target_side.shoal;
     struct status_news news;
-    if (last->sync->status && shoal && status_get(last->sync, &news) && find_space(last->sync, &news, space)) {
+    if (!sync->status || !shoal || !status_get(sync, &news) || !find_space(sync, &news, space)) {
+        return;
+    }
+    const bool is_success = news.summary.last_success_ms == news.summary.last_sync_ms;
+    if (sys_boot_ms() >= sync->publish_after_ms || (is_success && !sync->has_published_success)) {
+        sync->publish_after_ms = sys_boot_ms() + PUBLISH_EVERY_MS;
+        sync->has_published_success = is_success;
         (void)put_summary(shoal, space, &news);
     }
 }
 
-/* Returns when it is due next. */
+/* Stores a change of the problems. Returns when it is due next. */
 static uint64_t publish(struct attention *a, uint64_t now_ms) {
     const struct cli_connect_params params = {.no_thread = true, .lazy = true, .quiet = true};
-    const uint64_t sync_ms = a->news.summary.last_sync_ms;
     char space[SHOAL_SPACE_NAME_MAX + 1];
     struct shoal *shoal;
-    const bool is_urgent = !is_same(a->reported, a->published);
-    if ((!is_urgent && sync_ms == a->published_sync_ms) || !find_space(a->sync, &a->news, space)) {
+    if (is_same(a->reported, a->published) || !find_space(a->sync, &a->news, space)) {
         return NEVER;
     }
-    if (!is_urgent && now_ms < a->publish_after_ms) {
-        return a->publish_after_ms;
+    if (now_ms < a->retry_ms) {
+        return a->retry_ms;
+    }
+    if (cli_connect(a->sync->params.folder->swarm, &params, a->interrupt_fd, &shoal) == CLI_DONE) {
+        const int rc = put_summary(shoal, space, &a->news);
+        shoal_close(shoal);
+        if (shoal_status_is_transient(rc)) {
+            a->retry_ms = now_ms + PUBLISH_EVERY_MS;
+            return a->retry_ms;
+        }
     }
     a->published = a->reported;
-    a->published_sync_ms = sync_ms;
-    a->publish_after_ms = now_ms + PUBLISH_EVERY_MS;
-    if (cli_connect(a->sync->params.folder->swarm, &params, a->interrupt_fd, &shoal) != CLI_DONE) {
-        return NEVER;
-    }
-    const int rc = put_summary(shoal, space, &a->news);
-    shoal_close(shoal);
-    if (rc == 0 || !shoal_status_is_transient(rc)) {
-        return NEVER;
-    }
-    a->published_sync_ms = NEVER;
-    return a->publish_after_ms;
+    return NEVER;
 }
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */

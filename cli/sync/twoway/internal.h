@@ -85,6 +85,8 @@ struct two_way {
     uint64_t spare_until_ms;
     struct json_writer json;
     struct sync_status *status;
+    uint64_t publish_after_ms; /* its summary, in the swarm */
+    bool has_published_success;
 };
 
 struct two_way_pass {

@@ -40,8 +40,8 @@ void notice_each(struct two_way *sync, notice_visitor *visit, void *ctx); /* bet
 const char *report_cause(const struct two_way_pass *pass, const struct merge_item *item); /* or NULL */
 bool report_is_conflict(const struct merge_item *item);
 
-/* attention.c: stores the summary of a single run in the swarm. */
-void attention_publish(const struct two_way_pass *last);
+/* attention.c: stores the summary in the swarm, unless an earlier pass has just done so. */
+void attention_publish(const struct two_way_pass *pass);
 
 /* recall.c: stores the folder and the swarm in the home, unless it has them. */
 bool recall_save(const struct two_way *sync);

@@ -287,6 +287,9 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
         fail_paths(hooks);
     }
     status_end_pass(pass, exit_code);
+    if (exit_code == CLI_DONE) {
+        attention_publish(pass);
+    }
     pass_note_copies(pass);
     hooks->counts.copied += pass->counts.stored + pass->counts.fetched;
     hooks->counts.bytes += pass->counts.size;
