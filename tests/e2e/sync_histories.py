@@ -252,6 +252,8 @@ class TwoWay(History):
         directory, folder = self.machines[machine][WORLDS.index(world)], f"{world}/{self.name}/"
         program = program_of(world, number >= self.upgrade_rounds[machine])
         result = shoal(program, "sync", "--two-way", "--json", "-v", *options, directory, folder, state=world)
+        if "--allow-empty" in options:  # Release 0.8.0 lets no confirmation travel.
+            shoal("new", "rm", f"{folder}{HOME}/._confirmed-1")
         trees = {"directory": describe_directory(directory, dates_links=False), "folder": describe_folder(folder)}
         return {**outcome_of(result, directory, folder), **trees}
 

@@ -111,6 +111,20 @@ static bool is_old_path(const struct merge *m, const struct merge_item *item, ui
     return row.stamp[SIDE_LOCAL] == item->stamp[SIDE_LOCAL] && !base_has(m->base, BASE_INTENT, item->key);
 }
 
+/* If --max-delete refuses, the old paths of moved files stay too. */
+static void keep_sources_if_refused(struct merge *m) {
+    uint64_t deletions = 0;
+    for (const struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        const bool is_on_one_side = !item->entry[SIDE_LOCAL] || !item->entry[SIDE_STORED];
+        const bool is_new_file = item->state == ITEM_NEW && !item_entry(item)->is_directory;
+        deletions += is_new_file && is_on_one_side && !item->is_source && base_has(m->base, BASE_AGREED, item->key);
+    }
+    for (struct merge_item *item = merge_first(m); deletions > m->options.max_delete && item != merge_end(m); item++) {
+        item->source = NULL;
+        item->is_source = false;
+    }
+}
+
 /* Equal files pair up in the order of their paths, which the rename of a directory keeps. */
 void moves_pair(struct merge *m) {
     struct rename_candidates old = collect(m, is_old_path), new = collect(m, is_new_path);
@@ -128,6 +142,7 @@ void moves_pair(struct merge *m) {
     }
     free(old.all);
     free(new.all);
+    keep_sources_if_refused(m);
 }
 
 /* ---- renames that have half arrived ------------------------------------------------------------------------------ */
