@@ -145,7 +145,7 @@ int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op) {
     if (op->env != DISK_CHUNKS || !h->page.broken) {
         const uint64_t before = txn->read_bytes;
         const uint64_t lookups_before = count_lookups(h, op->env);
-        const int rc = op->run(txn, op);
+        const int rc = sim_cold_run(h, txn, op);
         h->work[op->env].lookups += count_lookups(h, op->env) - lookups_before;
         h->work[op->env].read_bytes += txn->read_bytes - before;
         return rc;

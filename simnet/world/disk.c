@@ -64,6 +64,7 @@ struct sim_writer {
     struct sim_op_queue waiting; /* Lazy writes that have run and await the commit. */
     bool refuses;                /* Refusable operations fail without being run. */
     bool paused;                 /* The batch has run, and its commit waits for free space. */
+    bool is_seeking;             /* The batch has run, and waits for its reads of a cold state. */
     bool due;                    /* The lazy writes must be committed now. */
     uint64_t begun_us;           /* Start of the current state. */
     uint64_t owed_us;            /* Extra latency for the previous commit's deletions. */
@@ -81,6 +82,7 @@ struct job {
     enum job_kind kind;
     enum disk_env env;
     struct disk_view *view;
+    bool is_seeking; /* As in struct sim_writer. */
 };
 STAILQ_HEAD(job_queue, job);
 
@@ -249,13 +251,25 @@ static bool hangs(struct disk *d, uint64_t until_us, struct event *e) {
     return true;
 }
 
+/* If an operation has just read cold pages, reschedules the event for the end of the seeks and returns true. */
+static bool seeks(struct disk *d, struct event *e) {
+    struct sim_host *h = d->host;
+    if (h->cold.owed_us == 0) {
+        return false;
+    }
+    d->reading_until_us = MAX(d->reading_until_us, h->sim->now_us) + h->cold.owed_us;
+    h->cold.owed_us = 0;
+    return hangs(d, d->reading_until_us, e);
+}
+
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
 /* Takes the next batch. Lazy operations at the head of the queue run alone, since they need not wait for a commit. */
 static void writer_take(struct sim_writer *w) {
+    const size_t count_max = w->disk->host->cold.seek_us > 0 ? 1 : SIM_RUN_OPS; /* A slow batch reports early. */
     size_t count = 0;
     CHECK(!w->batch.first && w->queue.first);
-    while (w->queue.first && w->queue.first->kind != OP_WRITE && count++ < SIM_RUN_OPS) {
+    while (w->queue.first && w->queue.first->kind != OP_WRITE && count++ < count_max) {
         ops_push(&w->batch, ops_pop(&w->queue));
     }
     if (count > 0) {
@@ -283,8 +297,8 @@ static void writer_begin(struct sim_writer *w) {
     uint64_t at = w->state == WRITER_RUNNING
                       ? completion(w->disk, w->env, SIM_RUN_US + w->owed_us, SIM_RUN_JITTER_US)
                       : completion(w->disk, w->env, SIM_COMMIT_US + w->owed_us, SIM_COMMIT_JITTER_US);
-    if (w->state == WRITER_COMMITTING && w->env == DISK_CHUNKS) {
-        at += w->disk->host->chunk_sync_us;
+    if (w->state == WRITER_COMMITTING) {
+        at += w->disk->host->sync_us + (w->env == DISK_CHUNKS ? w->disk->host->chunk_sync_us : 0);
     }
     w->owed_us = 0;
     events_add(&w->disk->host->sim->events, &w->step, at);
@@ -473,7 +487,10 @@ static void writer_fire(struct event *e) {
         return;
     }
     bool commits = w->state == WRITER_COMMITTING;
-    int rc = commits ? writer_commit(w) : writer_run_batch(w);
+    int rc = 0;
+    if (!w->is_seeking) {
+        rc = commits ? writer_commit(w) : writer_run_batch(w);
+    }
     if (rc == ERR_NO_SPACE && commits && !w->paused && w->env == DISK_CHUNKS && w->waiting.count == 0) {
         rc = writer_commit_rest(w);
     }
@@ -483,6 +500,11 @@ static void writer_fire(struct event *e) {
     }
     if (rc != 0) {
         disk_break(d, rc);
+        return;
+    }
+    w->is_seeking =
+        !commits && !w->is_seeking && seeks(d, e); /* The next operation pays for the seeks of a plain write. */
+    if (w->is_seeking) {
         return;
     }
     sim_record_event(d->host->sim, commits ? SIM_WRITTEN : SIM_RAN, d->host->number,
@@ -586,7 +608,7 @@ static int job_run(struct disk *d, const struct job *j) {
     if (j->kind == JOB_VIEW) {
         CHECK(j->view->pending > 0);
         j->view->pending--;
-        return j->op->run(j->view->txn, j->op);
+        return sim_cold_run(d->host, j->view->txn, j->op);
     }
     struct txn *txn;
     int rc = store_begin(d->host->stores[j->env], false, &txn);
@@ -608,7 +630,13 @@ static void worker_fire(struct event *e) {
         return;
     }
     struct disk_op *op = j->op;
-    op->status = job_run(d, j);
+    if (!j->is_seeking) {
+        op->status = job_run(d, j);
+        j->is_seeking = j->kind != JOB_WORK && j->env == DISK_META && seeks(d, e);
+        if (j->is_seeking) {
+            return;
+        }
+    }
     sim_record_event(d->host->sim, SIM_COMPLETED, d->host->number, (uint64_t)(int64_t)op->status, NULL, 0);
     w->job = NULL;
     STAILQ_INSERT_HEAD(&d->spare, j, next);
@@ -829,6 +857,7 @@ struct disk *sim_disk_new(struct sim_host *h) {
     CHECK(d);
     d->host = h;
     memset(h->fail_commit, 0, sizeof(h->fail_commit));
+    h->cold = (struct sim_cold_state){.seek_us = h->cold.seek_us, .pages = h->cold.pages};
     sim_page_look(h);
     memcpy(d->reports, h->reports, sizeof(d->reports));
     STAILQ_INIT(&d->jobs);

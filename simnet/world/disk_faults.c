@@ -7,6 +7,10 @@ void sim_disk_delay_syncs(struct sim_host *h, uint64_t us) {
     h->chunk_sync_us = us;
 }
 
+void sim_disk_slow_syncs(struct sim_host *h, uint64_t us) {
+    h->sync_us = us;
+}
+
 void sim_disk_cold_reads(struct sim_host *h, uint64_t us) {
     h->cold_read_us = us;
 }
@@ -56,7 +60,7 @@ void sim_disk_repair(struct sim_host *h) {
         h->fail_commit[env] = false;
         h->reads_hung_until_us[env] = h->writes_hung_until_us[env] = 0;
     }
-    h->chunk_sync_us = h->cold_read_us = 0;
+    h->chunk_sync_us = h->sync_us = h->cold_read_us = h->cold.seek_us = 0;
     h->others_bytes = 0;
     h->allowed_bytes = 0;
     h->address_bytes = 0;

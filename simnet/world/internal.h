@@ -85,6 +85,13 @@ struct net {
     void *discovery_ctx;
 };
 
+struct sim_cold_state { /* See sim_disk_cold_state. */
+    uint64_t seek_us;
+    uint32_t pages;
+    uint8_t is_read[SIM_COLD_PAGES_MAX / 8];
+    uint64_t owed_us; /* For the seeks of operations that have run. */
+};
+
 struct sim_host {
     struct sim *sim;
     uint32_t number;
@@ -113,7 +120,9 @@ struct sim_host {
     bool made[DISK_ENVS];              /* The store has been created, and not lost since. */
     uint32_t slow_factor[DISK_ENVS];
     uint64_t chunk_sync_us; /* Added to each commit of chunks. */
+    uint64_t sync_us;       /* Added to each commit. */
     uint64_t cold_read_us;  /* See sim_disk_cold_reads. */
+    struct sim_cold_state cold;
     struct sim_disk_work work[DISK_ENVS];
     uint64_t view_read_us; /* See sim_disk_slow_views. */
     uint64_t reads_hung_until_us[DISK_ENVS], writes_hung_until_us[DISK_ENVS];
@@ -225,6 +234,8 @@ void sim_stores_close(struct sim_host *h);
 int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op);
 /* Runs an operation, which fails with ERR_CORRUPT if it touches the broken page. */
 int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op);
+/* Runs an operation, and adds its seeks to `cold.owed_us` (cold_state.c). */
+int sim_cold_run(struct sim_host *h, struct txn *txn, struct disk_op *op);
 /* Simulates the check when a large store is opened: it repairs a broken page only if a writer has failed on it. */
 void sim_page_look(struct sim_host *h);
 /* Clears the broken page, because the store was replaced. */

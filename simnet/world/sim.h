@@ -196,6 +196,14 @@ struct store_report *sim_host_report(struct sim_host *h, enum disk_env env);
 void sim_disk_slow(struct sim_host *h, enum disk_env env, uint32_t factor);
 /* Makes each commit of chunks take this much longer, as on a failing disk. */
 void sim_disk_delay_syncs(struct sim_host *h, uint64_t us);
+/* The same for the commits of all environments, as on an SD card. */
+void sim_disk_slow_syncs(struct sim_host *h, uint64_t us);
+/*
+ * Evicts the state from the page cache, now and at every start. Its keys are scattered over `pages`, however few it
+ * has. The first access to each page waits `seek_us` for the device, which serves one at a time. 0 ends the fault.
+ */
+#define SIM_COLD_PAGES_MAX 65536
+void sim_disk_cold_state(struct sim_host *h, uint64_t seek_us, uint32_t pages);
 /* Makes the reads of chunks wait for the device, which serves one in this time. 0: the page cache has all chunks. */
 void sim_disk_cold_reads(struct sim_host *h, uint64_t us);
 /* No disk operation completes before `until_us`. */
