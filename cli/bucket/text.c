@@ -219,6 +219,14 @@ const struct bucket_setting *bucket_setting_named(const char *key, size_t size) 
     return NULL;
 }
 
+/* The command parses sse= itself, because struct shoal_bucket lacks it. */
+const char *bucket_setting_key(size_t index) {
+    if (index < COUNT_OF(settings)) {
+        return settings[index].key;
+    }
+    return index == COUNT_OF(settings) ? "sse" : NULL;
+}
+
 bool bucket_record_complete(struct shoal_bucket_options *given) {
     if (given->object_lock && given->versioning == SHOAL_VERSIONING_SUSPENDED) {
         return false;

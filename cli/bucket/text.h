@@ -19,6 +19,8 @@ struct bucket_setting {
 
 /* Returns NULL if there is none. */
 const struct bucket_setting *bucket_setting_named(const char *key, size_t size);
+/* The keys of the settings that 'shoal bucket set' takes, in turn; NULL after the last. */
+const char *bucket_setting_key(size_t index);
 /* Enables versioning for an object lock. Returns false if it was given as suspended. */
 bool bucket_record_complete(struct shoal_bucket_options *given);
 /* The options of shoal_bucket_update that change what was given, and keep the rest of the record. */

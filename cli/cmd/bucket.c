@@ -20,6 +20,7 @@
 #include "crypto/minmax.h"
 
 #define OPERANDS_MAX 13
+#define KEYS_SIZE 256
 #define CODED_REPLICAS_MIN 3
 #define TWO_PARITIES_REPLICAS 5
 #define FIRST_SETTING 2 /* the operand after the verb and the bucket */
@@ -103,6 +104,16 @@ static int take_kind(struct bucket_command *c, bool creates) {
     return CLI_END;
 }
 
+static int refuse_setting(const struct bucket_command *c, const char *text) {
+    char keys[KEYS_SIZE] = "";
+    for (size_t i = 0; bucket_setting_key(i); i++) {
+        const size_t size = strlen(keys);
+        const char *separator = bucket_setting_key(i + 1) ? ", " : " or ";
+        (void)snprintf(keys + size, sizeof(keys) - size, "%s%s=", i > 0 ? separator : "", bucket_setting_key(i));
+    }
+    return cli_refuse(c->args, "bucket: unknown setting '%s': use %s", text, keys);
+}
+
 static int check_settings(struct bucket_command *c) {
     struct shoal_bucket_settings settings = SHOAL_BUCKET_DEFAULTS;
     struct shoal_storage_policy policy = {0};
@@ -110,10 +121,7 @@ static int check_settings(struct bucket_command *c) {
         const char *value = NULL, *text = c->args->operands[i];
         const struct bucket_setting *setting = setting_of(text, &value);
         if (!setting) {
-            return cli_refuse(c->args,
-                              "bucket: unknown setting '%s': use versions=, keep=, files=, size=, versioning=, "
-                              "object-lock=, class=, after=, compress= or sse=",
-                              text);
+            return refuse_setting(c, text);
         }
         for (int k = FIRST_SETTING; k < i; k++) {
             const char *other = c->args->operands[k];
