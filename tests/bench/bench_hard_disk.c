@@ -2,7 +2,8 @@
  *
  *     bench_hard_disk -f -o max_threads=32 DIRECTORY
  *
- * DIRECTORY/disk is the medium, for a loop device. DIRECTORY/counts has the counters, as JSON.
+ * DIRECTORY/disk is the medium, for a loop device. It begins empty, or as a copy of the sparse file $BENCH_DISK_IMAGE.
+ * DIRECTORY/counts has the counters, as JSON. The disk takes no time while DIRECTORY/instant is open.
  *
  * The disk transfers 180 MB/s, or $BENCH_DISK_MB_S if that is above 0. A seek takes 4 ms within 64 MiB and 8 ms beyond,
  * and a short gap ahead takes the time to pass over it. Writes wait in a cache of 32 MiB, and a flush that has any
@@ -11,6 +12,7 @@
 #define FUSE_USE_VERSION 31
 #include <err.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <fuse.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -42,6 +44,7 @@ struct disk_request {
 struct hard_disk {
     char *medium;
     double bytes_per_s;
+    atomic_bool is_instant;
     struct disk_request *_Atomic reads[READS_MAX]; /* They queue without the mutex. A served one has the size 0. */
     pthread_mutex_t arm;                           /* guards the rest, and is held while the disk works */
     struct disk_request writes[WRITES_MAX];
@@ -70,6 +73,9 @@ static double visit(struct hard_disk *d, struct disk_request r) {
 
 /* Waits for the end of work that could begin at `since_s`. */
 static void spend(struct hard_disk *d, double since_s, double cost_s) {
+    if (d->is_instant) {
+        return;
+    }
     d->busy_s += cost_s;
     d->idle_at_s = MAX(d->idle_at_s, since_s) + cost_s;
     const double left_s = d->idle_at_s - measure_now();
@@ -203,9 +209,22 @@ static int on_fsync(const char *path, int only_data, struct fuse_file_info *file
     return 0;
 }
 
+static void set_instant(const char *path, bool is_open) {
+    struct hard_disk *d = fuse_get_context()->private_data;
+    if (strcmp(path, "/instant") == 0) {
+        d->is_instant = is_open;
+    }
+}
+
 static int on_open(const char *path, struct fuse_file_info *file) {
-    (void)path;
     file->direct_io = 1;
+    set_instant(path, true);
+    return 0;
+}
+
+static int on_release(const char *path, struct fuse_file_info *file) {
+    (void)file;
+    set_instant(path, false);
     return 0;
 }
 
@@ -216,15 +235,34 @@ static int on_getattr(const char *path, struct stat *out, struct fuse_file_info 
         out->st_mode = S_IFDIR | S_IRWXU;
     } else if (strcmp(path, "/disk") == 0) {
         out->st_size = DISK_BYTES;
-    } else if (strcmp(path, "/counts") != 0) {
+    } else if (strcmp(path, "/counts") != 0 && strcmp(path, "/instant") != 0) {
         return -ENOENT;
     }
     return 0;
 }
 
+static void copy_image(struct hard_disk *d, const char *path) {
+    const int fd = open(path, O_RDONLY);
+    if (fd < 0 || lseek(fd, 0, SEEK_END) != DISK_BYTES) {
+        errx(1, "%s is not an image of this disk", path);
+    }
+    for (off_t at = 0; (at = lseek(fd, at, SEEK_DATA)) >= 0;) {
+        const ssize_t got = pread(fd, d->medium + at, (size_t)(lseek(fd, at, SEEK_HOLE) - at), at);
+        if (got <= 0) {
+            err(1, "cannot read %s", path);
+        }
+        at += got;
+    }
+    close(fd);
+}
+
 int main(int argc, char **argv) {
-    static const struct fuse_operations operations = {
-        .getattr = on_getattr, .open = on_open, .read = on_read, .write = on_write, .fsync = on_fsync};
+    static const struct fuse_operations operations = {.getattr = on_getattr,
+                                                      .open = on_open,
+                                                      .release = on_release,
+                                                      .read = on_read,
+                                                      .write = on_write,
+                                                      .fsync = on_fsync};
     static struct hard_disk d = {.arm = PTHREAD_MUTEX_INITIALIZER};
     const char *given = getenv("BENCH_DISK_MB_S");
     const long mb_s = given ? strtol(given, NULL, 10) : 0;
@@ -234,5 +272,9 @@ int main(int argc, char **argv) {
         err(1, "cannot map the medium");
     }
     (void)madvise(d.medium, DISK_BYTES, MADV_HUGEPAGE);
+    const char *image = getenv("BENCH_DISK_IMAGE");
+    if (image) {
+        copy_image(&d, image);
+    }
     return fuse_main(argc, argv, &operations, &d);
 }

@@ -1,10 +1,11 @@
 /* A light load generator for an S3 server on the loopback address; versus uses it. Each client has one
  * connection, and a thread unless it gets small objects. Requests have Signature Version 4 and an unsigned payload. Any
- * status but 2xx ends the run.
+ * status but 2xx ends the run, except in scatter, which counts it.
  *
  *     bench_s3 PORT create BUCKET
  *     bench_s3 PORT put BUCKET CLIENTS SECONDS COUNT SIZE    objects with distinct content, in 1,000 folders
  *     bench_s3 PORT get BUCKET CLIENTS SECONDS COUNT SIZE    the first COUNT of those, in rounds
+ *     bench_s3 PORT scatter BUCKET CLIENTS COUNT SIZE        new objects, whose names are random like digests
  *     bench_s3 PORT thin BUCKET CLIENTS COUNT                removes every fourth of the first COUNT
  *     bench_s3 PORT churn BUCKET CLIENTS COUNT TURNS         COUNT objects of mixed sizes, replaced TURNS times over
  *     bench_s3 PORT list BUCKET QUERY COUNT                  the query is in canonical form
@@ -62,7 +63,7 @@ struct load {
     uint64_t requests_max, objects, until_us;
     size_t size, range_size;
     uint8_t *content;
-    atomic_uint_fast64_t next, done;
+    atomic_uint_fast64_t next, done, failed;
     uint32_t latencies_us[SAMPLES_MAX];
     char etags[PARTS_MAX][ETAG_SIZE];
 };
@@ -283,8 +284,7 @@ static void object_key(uint64_t index, char out[64]) {
 }
 
 /* Each page gets the number of the request, so that no server can deduplicate a chunk. */
-static void put_content(struct client *c, uint64_t index, uint64_t object, size_t size) {
-    char key[64];
+static void stamp_content(struct client *c, uint64_t index, size_t size) {
     if (!c->content) {
         c->content = malloc(c->load->size + sizeof(index));
         fill_random(c->content, c->load->size);
@@ -292,12 +292,25 @@ static void put_content(struct client *c, uint64_t index, uint64_t object, size_
     for (size_t at = 0; at < size; at += STAMP_STEP) {
         memcpy(c->content + at, &index, sizeof(index));
     }
+}
+
+static void put_content(struct client *c, uint64_t index, uint64_t object, size_t size) {
+    char key[64];
+    stamp_content(c, index, size);
     object_key(object, key);
     request(c, "PUT", key, "", "", c->content, size);
 }
 
 static void put_object(struct client *c, uint64_t index) {
     put_content(c, index, index, c->load->size);
+}
+
+static void put_scattered(struct client *c, uint64_t index) {
+    char key[64];
+    stamp_content(c, index, c->load->size);
+    snprintf(key, sizeof(key), "/%08x%08x%016" PRIx64, arc4random(), arc4random(), measure_scatter(index));
+    send_request(c, "PUT", key, "", "", c->content, c->load->size);
+    c->load->failed += read_response(c) / 100 != 2;
 }
 
 static void put_mixed_object(struct client *c, uint64_t index) {
@@ -505,6 +518,11 @@ static void run_mode(struct load *l, const char *mode, int count, char **args) {
         } else {
             run_clients(l, number(args[0], 1, CLIENTS_MAX));
         }
+    } else if (strcmp(mode, "scatter") == 0 && count == 3) {
+        l->step = put_scattered;
+        l->requests_max = number(args[1], 1, INT32_MAX);
+        l->size = number(args[2], 0, INT32_MAX / 2);
+        run_clients(l, number(args[0], 1, CLIENTS_MAX));
     } else if (strcmp(mode, "thin") == 0 && count == 2) {
         l->step = remove_object;
         l->requests_max = number(args[1], 1, INT32_MAX) / 4;
@@ -567,7 +585,8 @@ int main(int argc, char **argv) {
     uint64_t done = l.done;
     size_t samples = done < SAMPLES_MAX ? done : SAMPLES_MAX, median = samples / 2, p99 = samples * 99 / 100;
     qsort(l.latencies_us, samples, sizeof(l.latencies_us[0]), compare_latencies);
-    printf("{\"requests\":%" PRIu64 ",\"seconds\":%.3f,\"per_second\":%.2f,\"p50_ms\":%.2f,\"p99_ms\":%.2f}\n", done,
-           seconds, (double)done / seconds, l.latencies_us[median] / 1e3, l.latencies_us[p99] / 1e3);
+    printf("{\"requests\":%" PRIu64 ",\"failed\":%" PRIu64 ",", done, (uint64_t)l.failed);
+    printf("\"seconds\":%.3f,\"per_second\":%.2f,\"p50_ms\":%.2f,\"p99_ms\":%.2f}\n", seconds, (double)done / seconds,
+           l.latencies_us[median] / 1e3, l.latencies_us[p99] / 1e3);
     return 0;
 }

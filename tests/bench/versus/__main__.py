@@ -13,12 +13,15 @@ The systems take turns, each from empty directories, and the order is reversed i
 namespace without a route to the outside. That, the mounts and the cold caches need root. The full scale needs 60 GiB of disk.
 Each table is printed after its last round, so an interrupted run can be completed with --cases.
 `--cases hardware` runs on modelled hard disks and links, and needs only MinIO and rsync.
+`--cases restarts` needs only etcd and MinIO. Its first run writes 11 GB to --data-sets, with the oldest of the given
+programs. Each turn gets a copy in memory, and later runs reuse them.
 `--cases photos` also needs rclone and aws, and 5 GiB of memory for a filled disk.
 The exit status is 1 if a turn fails, or if a main figure is a quarter worse than that of --baseline in the same run.
 """
 
 import argparse
 import ctypes
+import dataclasses
 import itertools
 import math
 import os
@@ -33,14 +36,15 @@ from pathlib import Path
 import manual
 import meter
 import report
+import restarts
 from cases import CASES, GROUPS
-from systems import ALIAS, SYSTEMS, Failure
+from systems import ALIAS, SYSTEMS, Failure, Setup
 from workload import Plan
 
 TOP = Path(__file__).resolve().parents[3]
 PAGE = TOP / "cli/manual/performance.md"
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x20000
-DEFAULT_SYSTEMS = "shoal,coded,encrypted,minio,garage,seaweedfs,etcd,rsync"
+DEFAULT_SYSTEMS = "shoal,coded,encrypted,warm,minio,garage,seaweedfs,etcd,rsync"
 
 
 def absolute(text: str) -> Path:
@@ -62,6 +66,7 @@ def parse_options() -> argparse.Namespace:
     add("--older", type=absolute, help="use this program for older, a second baseline")
     add("--peers", type=absolute, help="find the peers' programs in this directory, or else in PATH")
     add("--dir", type=absolute, default=Path("/var/tmp"), help="store the data on this disk (default /var/tmp)")
+    add("--data-sets", type=absolute, default=TOP / "build/data-sets", help="keep them here (default build/data-sets)")
     add("--spread", action="store_true", help="print the lowest and the highest figure beside each median")
     add("--write-manual", action="store_true", help="replace the tables and the chart of cli/manual/performance.md")
     options = parser.parse_args()
@@ -120,17 +125,35 @@ def isolate() -> None:
     subprocess.run(["ip", "address", "add", ALIAS, "dev", "lo"], check=True)
 
 
+def find_image(options: argparse.Namespace, name: str, setup: Setup, plan: Plan) -> Path | None:
+    """Prepares the setup's data set if it is missing. All builds of Shoal share one, so the oldest must write it."""
+    if not setup.data_set:
+        return None
+    data_set = dataclasses.replace(setup.data_set, count=plan.scaled(setup.data_set.count))
+    writer, program = name, find_program(options, name)
+    if SYSTEMS[name].program in ("shoal", "baseline", "older"):
+        writer, program = "shoal", options.older or options.baseline or program
+    image = options.data_sets / f"{writer}-{data_set.count}x{data_set.size}.img"
+    if not image.exists():
+        print(f"preparing {image}", file=sys.stderr)
+        with tempfile.TemporaryDirectory(prefix="shoal-bench.", dir=options.dir) as folder:
+            restarts.prepare(SYSTEMS[writer].kind(program, options.build, Path(folder), setup), data_set, image)
+    return image
+
+
 def run_turn(options: argparse.Namespace, name: str, cases: list[str], samples: report.Samples) -> bool:
     """Returns false after a failure, which costs only the rest of this turn."""
+    setup, plan = CASES[cases[0]].setup, Plan(options.scale, options.seconds, options.rounds)
     with tempfile.TemporaryDirectory(prefix="shoal-bench.", dir=options.dir) as folder:
         subprocess.run(["sync", "-f", folder], check=True)  # the removal of the previous turn's files
-        system = SYSTEMS[name].kind(find_program(options, name), options.build, Path(folder), CASES[cases[0]].setup)
+        system = SYSTEMS[name].kind(find_program(options, name), options.build, Path(folder), setup)
         try:
-            system.start_hardware()
-            system.start()
-            meter.settle(system.pids)
+            system.start_hardware(find_image(options, name, setup, plan))
+            if not setup.data_set:
+                system.start()
+                meter.settle(system.pids)
             for case in cases:
-                for row, value in CASES[case].run(system, Plan(options.scale, options.seconds, options.rounds)):
+                for row, value in CASES[case].run(system, plan):
                     print(f"{name}: {case}: {row}: {report.number(value)}", file=sys.stderr)
                     samples.setdefault(case, {}).setdefault(row, {}).setdefault(name, []).append(value)
         except (Failure, OSError, subprocess.SubprocessError) as error:
@@ -149,7 +172,12 @@ def main() -> None:
     for name, _ in turns:
         find_program(options, name)
     tools = "bench_s3", "bench_router", "bench_hard_disk", "libhang_disk.so"
-    for tool in (*tools, *(["etcd_bench"] if {"gateway", "lag2", "lag20"} & set(options.cases) else [])):
+    uses_etcd_bench = any(
+        case in ("gateway", "lag2", "lag20") or (name == "etcd" and case in GROUPS["restarts"])
+        for name, cases in turns
+        for case in cases
+    )
+    for tool in (*tools, *(["etcd_bench"] if uses_etcd_bench else [])):
         if not (options.build / tool).exists():
             raise Failure(f"{options.build / tool} does not exist; see --help")
     file_system = subprocess.check_output(["df", "--output=fstype", options.dir], text=True).split()[-1]

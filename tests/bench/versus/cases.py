@@ -16,7 +16,8 @@ import meter
 import mounts
 import photos
 import rebuilds
-from systems import Failure, Setup, Shoal, System
+import restarts
+from systems import DataSet, Failure, Setup, Shoal, System
 from workload import GIB, KIB, MIB, Plan, Rows, random_file, timed, transfer
 
 UNLIMITED = 10**9  # seconds or requests
@@ -273,6 +274,11 @@ def lag_case(trip_ms: int) -> Case:
     return Case(f"Watches, {trip_ms} ms between the nodes", lag, (*COPIES, "etcd"), setup)
 
 
+def restart_case(title: str, run: Callable[[Any, Plan], Rows], data_set: DataSet, peer: str) -> Case:
+    setup = Setup(title, nodes=1, has_hard_disks=True, data_set=data_set)
+    return Case(title, run, ("shoal", "warm", "old", "older", peer), setup)
+
+
 def exposure_cases() -> dict[str, Case]:
     """Each has a twin with a tenth of the data."""
     cases = {}
@@ -311,6 +317,12 @@ NARROW_NODE = Setup("narrow", nodes=1, links=(links.NARROW, links.GIGABIT))
 ROOM = Setup("room", links=(links.GIGABIT,) * 3)
 OFF_SITE = Setup("offsite", links=(links.GIGABIT, links.GIGABIT, links.OFF_SITE))
 UPLINK_3, UPLINK_6 = (Setup("uplink", nodes=count, links=(links.NARROW,) * count) for count in (3, 6))
+RESTARTS = {
+    "restart-check": restart_case("After a kill, a million names", restarts.check, restarts.MILLION_NAMES, "etcd"),
+    "restart-replica": restart_case("After a kill, 100,000 names", restarts.new_replica, restarts.NAMES, "etcd"),
+    "restart-puts": restart_case("After a stop, a million names", restarts.small_puts, restarts.MILLION_NAMES, "etcd"),
+    "restart-large": restart_case("After a stop, 120,000 chunks", restarts.large_put, restarts.CHUNKS, "minio"),
+}
 
 CASES = {
     "idle": Case("A node of an empty swarm", idle, COPIES, SMALL),
@@ -350,6 +362,7 @@ CASES = {
     ),
     "rebuild": Case("Four hard disks, one replaced", rebuilds.rebuild, SHOALS, REBUILD),
     **EXPOSURE,
+    **RESTARTS,
     "sites": Case("A put of 4 KiB among three sites", links.small_puts, WITH_MINIO, SITES),
     "remote": Case("Puts from 30 ms away", links.remote, (*COPIES, "rsync"), REMOTE),
     "far-photos": Case("Photos from 30 ms away", photos.distant, COPIES, FAR_NODE),
@@ -364,4 +377,5 @@ GROUPS = {
     "hardware": ("disk", "disks", *REBUILDS, "sites", "remote", "room", "offsite", "uplink3", "uplink6"),
     "photos": ("clients", "slow-readers", "peer-ranges", "disk-photos", "disk-filled", "far-photos", "narrow-photos"),
     "exposure": tuple(EXPOSURE),
+    "restarts": tuple(RESTARTS),
 }

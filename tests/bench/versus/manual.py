@@ -11,7 +11,7 @@ import report
 from cases import CASES
 from systems import Failure
 
-DETAILS = "busiest thread", "dirtied", "/mib", "read/byte"  # rows that only the targets and a developer need
+DETAILS = "busiest thread", "dirtied", "/mib", "read/byte", "seeks"  # rows that only the targets and a developer need
 BLOCK = re.compile(r"<!-- versus: ([a-z0-9 -]+) -->.*?<!-- end -->", re.DOTALL)
 AHEAD, BEHIND = "#2b6cb0", "#c05621"
 

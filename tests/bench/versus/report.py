@@ -25,7 +25,6 @@ class Target:
     peer: str = ""
     base_row: str = ""
     base_case: str = ""
-    allowance: float = 0  # is subtracted from the figure before the ratio is taken
 
 
 def age_targets(case: str) -> list[Target]:
@@ -136,10 +135,14 @@ TARGETS = {
         Target("uplink3", "Large put, % of the link", "shoal", ">=", 80),
         Target("uplink6", "Large put, % of the link", "shoal", ">=", 65),
     ],
-    "Watch lag beyond two round trips": [
-        Target(f"lag{trip_ms}", "Lag of another key, ms", "shoal", "<=", 2, "etcd", allowance=2 * trip_ms)
-        for trip_ms in (2, 20)
+    "Restarts": [  # with release 0.8.0 as the baseline
+        Target("restart-check", "Start and check, s", "shoal", "<=", 4, base_row="Plain read of the state, s"),
+        Target("restart-replica", "From the start to a new replica's first data, s", "shoal", "<=", 0.25, "old"),
+        Target("restart-puts", "Puts for a busy second", "shoal", ">=", 5, "old"),
+        Target("restart-puts", "Failed puts", "shoal", "<=", 0),
+        Target("restart-large", "Large put, MB/s", "shoal", ">=", 2.5, "old"),
     ],
+    "Watches": [Target("lag20", "Lag of another key, ms", "shoal", "<=", 1.1, "etcd")],
     "Resources": [
         *(
             Target("large", f"{transfer}, busiest thread s/GiB", system, "<=", 0.7)
@@ -206,7 +209,7 @@ def result(samples: Samples, target: Target) -> float | None:
     if value is None or not (target.peer or target.base_row or target.base_case):
         return value
     base = median(samples, target.base_case or target.case, target.base_row or target.row, target.peer or target.system)
-    return (value - target.allowance) / base if base else None
+    return value / base if base else None
 
 
 def verdict(samples: Samples, target: Target) -> str:

@@ -6,6 +6,7 @@ import functools
 import json
 import os
 import secrets
+import signal
 import ssl
 import subprocess
 import sys
@@ -27,6 +28,14 @@ NODES = (1, 2, 3)
 
 
 @dataclasses.dataclass(frozen=True)
+class DataSet:
+    """Objects of one size, whose names are random like digests."""
+
+    count: int
+    size: int
+
+
+@dataclasses.dataclass(frozen=True)
 class Setup:
     """Cases with equal setups run on the same servers."""
 
@@ -40,6 +49,7 @@ class Setup:
     disk_mb_s: int = 0  # 0: the model's default
     has_ssd: bool = False  # Only the chunks are on the hard disk.
     file_limit_mib: int = 0  # of a node, so that it has many files of chunks; 0: none
+    data_set: DataSet | None = None  # on the only node's disk; the case then starts the servers itself
     links: tuple[Link, ...] = ()  # of the hosts; the clients run on the first, and the nodes on the last ones
 
     @property
@@ -51,6 +61,8 @@ await_start = functools.partial(wait_for, limit_s=START_LIMIT_S, poll_s=0.1, tol
 
 
 class System:
+    restarts_warm = False  # Its files are in the page cache at a restart.
+
     def __init__(self, program: Path, build: Path, folder: Path, setup: Setup) -> None:
         self.program, self.build, self.folder, self.setup = program, build, folder, setup
         self.data = folder / "data"
@@ -78,7 +90,7 @@ class System:
     def running_pids(self) -> list[int]:
         return [server.pid for server in self.servers if server.poll() is None]
 
-    def start_hardware(self) -> None:
+    def start_hardware(self, image: Path | None = None) -> None:
         if self.setup.links:
             hosts = connect_hosts(self.hardware, self.build, self.setup.links)
             self.hosts = dict(enumerate(hosts[-self.setup.nodes :], 1))
@@ -86,7 +98,7 @@ class System:
             for n in self.hosts:
                 top = self.data / str(n) / "chunks" if self.setup.has_ssd else self.data / str(n)
                 model = self.folder / f"disk-{n}"
-                self.disks.append(HardDisk(self.hardware, self.build, model, top, self.setup.disk_mb_s))
+                self.disks.append(HardDisk(self.hardware, self.build, model, top, self.setup.disk_mb_s, image))
 
     def use_key(self, access_key: str, secret_key: str) -> None:
         self.access_key, self.secret_key = access_key, secret_key
@@ -112,6 +124,13 @@ class System:
             )
         self.servers.append(server)
         return log
+
+    def halt(self, how: signal.Signals) -> None:
+        """Ends the servers, but keeps their disks."""
+        while self.servers:
+            self.servers[-1].send_signal(how)
+            self.servers[-1].wait(START_LIMIT_S)
+            self.servers.pop()
 
     def stop(self) -> None:
         for server in self.servers:
@@ -155,7 +174,19 @@ class System:
     def put_small(self, bucket: str) -> None:
         self.s3("put", bucket, 1, 1, 1, 4096)
 
+    def scatter(self, count: int, size: int, in_bulk: bool = False) -> Any:
+        """Puts new objects with random names. Returns `failed`, `per_second` and `p99_ms`."""
+        return self.s3("scatter", "scattered", 256 if in_bulk else 64, count, size)
+
     def start(self) -> None:
+        raise NotImplementedError
+
+    def resume(self) -> None:
+        """Starts the only node on its existing data, and returns when it serves."""
+        raise NotImplementedError
+
+    def add_replica(self) -> None:
+        """Starts a second node on an ordinary disk, and returns when it has received its first data."""
         raise NotImplementedError
 
     def bench(self, workload: str, **options: int) -> Any:
@@ -217,6 +248,7 @@ class MeasuredSwarm(Swarm):
 class Shoal(System):
     bucket_settings: tuple[str, ...] = ()
     link_log: Path | None = None
+    has_key = False
 
     def command(self, *arguments: object, stdout: int = subprocess.PIPE) -> str:
         return self.run(self.program, "-d", self.data / "1", *arguments, stdout=stdout)
@@ -258,10 +290,28 @@ class Shoal(System):
         await_start("a balanced swarm", swarm.is_balanced)
         if self.setup.has_remote_client:
             self.run(self.program, "login", "--as", "bench", stdin=self.command("invite", "--client"))
+        self.serve_s3()
 
-        key = json.loads(self.command("key", "new", "bench", "--json"))
-        self.command("key", "allow", "bench", "*")
-        self.use_key(key["access_key"], key["secret_key"])
+    def resume(self) -> None:
+        self.swarm = MeasuredSwarm(self)
+        self.swarm.start(1)
+        self.serve_s3()
+
+    def add_replica(self) -> None:
+        def has_snapshot() -> bool:
+            return "\nshoal_snapshots_installed_total 0\n" not in self.swarm.shoal("metrics", node=2)
+
+        self.hosts[2] = Host(ALIAS)
+        self.swarm.start(2, "--join", await_start("a ticket", lambda: self.command("invite")).strip())
+        await_start("a first snapshot", has_snapshot, poll_s=0.02)
+
+    def serve_s3(self) -> None:
+        if not self.has_key:
+            name = f"bench-{secrets.token_hex(4)}"  # A data set has a key already, but its secret is not kept.
+            key = json.loads(self.command("key", "new", name, "--json"))
+            self.command("key", "allow", name, "*")
+            self.use_key(key["access_key"], key["secret_key"])
+            self.has_key = True
         tls = ["--cert", self.certificate, "--key", self.private_key] if self.setup.tls else []
         self.serve("s3", "-d", self.data / "1", "--listen", f"127.0.0.1:{S3_PORT}", *tls)
 
@@ -317,6 +367,10 @@ class Shoal(System):
         return json.loads(self.command("bench", workload, "--json", "--timeout=60s", *nodes, *flags))
 
 
+class WarmShoal(Shoal):
+    restarts_warm = True
+
+
 class CodedShoal(Shoal):
     bucket_settings = ("class=coded", "after=0")
 
@@ -352,6 +406,10 @@ class Minio(System):
         for host in hosts.values():
             url = f"{host}/minio/health/cluster?maintenance=true"
             await_start("all drives", functools.partial(self.probe, opener, url))
+
+    def resume(self) -> None:
+        self.start()
+        await_start("a first put", lambda: self.put_small("scattered") is None, poll_s=0.02)
 
     def probe(self, opener: urllib.request.OpenerDirector, url: str) -> object:
         """A server exits if it reads pool.bin while another one creates that file, and must be started again."""
@@ -471,11 +529,23 @@ class Etcd(System):
     WAYS = ((64, False), (3, False), (4, True), (16, True))
     best_way: tuple[int, bool] | None = None
 
+    @functools.cached_property
+    def client_program(self) -> Path:
+        # With modules off, Go uses only Debian's golang-etcd-server-dev.
+        self.env.update(GO111MODULE="off", GOPATH="/usr/share/gocode", CGO_ENABLED="0", GOCACHE=f"{self.build}/gocache")
+        self.run("/usr/bin/go", "build", "-o", self.build / "etcd_client", Path(__file__).parents[1] / "etcd_client.go")
+        return self.build / "etcd_client"
+
     def client(self, *arguments: object) -> str:
-        return self.run(self.build / "etcd_client", "--endpoints", ",".join(self.serve_etcd()), *arguments)
+        return self.run(self.client_program, "--endpoints", ",".join(self.serve_etcd()), *arguments)
+
+    def post(self, n: int, path: str, **request: object) -> Any:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://{self.etcd_address(n)}/v3/{path}", json.dumps(request).encode(), 10) as response:
+            return json.load(response)
 
     def serve_etcd(self) -> list[str]:
-        return [self.etcd_address(n) for n in NODES]
+        return [self.etcd_address(n) for n in self.hosts]
 
     def leader(self) -> int:
         member = int(self.run(self.build / "etcd_bench", "leader", *self.serve_etcd()))
@@ -483,19 +553,37 @@ class Etcd(System):
             raise Failure("etcd has no leader")
         return member
 
-    def start(self) -> None:
-        # With modules off, Go uses only Debian's golang-etcd-server-dev.
-        self.env.update(GO111MODULE="off", GOPATH="/usr/share/gocode", CGO_ENABLED="0", GOCACHE=f"{self.build}/gocache")
-        self.run("/usr/bin/go", "build", "-o", self.build / "etcd_client", Path(__file__).parents[1] / "etcd_client.go")
+    def spawn_member(self, n: int, state: str) -> None:
+        cluster = ",".join(f"{n}=http://{self.etcd_address(n, 2380)}" for n in self.hosts)
+        peer, client = f"http://{self.etcd_address(n, 2380)}", f"http://{self.etcd_address(n)}"
+        options = f"""--name {n} --initial-cluster {cluster} --initial-cluster-state {state}
+            --listen-peer-urls {peer} --initial-advertise-peer-urls {peer} --quota-backend-bytes {8 << 30}
+            --listen-client-urls {client} --advertise-client-urls {client}"""
+        self.spawn_program(*self.hosts[n].enter, self.program, "--data-dir", self.data / str(n), *options.split())
 
-        cluster = ",".join(f"{n}=http://{self.etcd_address(n, 2380)}" for n in NODES)
-        for n in NODES:
-            peer, client = f"http://{self.etcd_address(n, 2380)}", f"http://{self.etcd_address(n)}"
-            options = f"""--name {n} --initial-cluster {cluster} --quota-backend-bytes {8 << 30}
-                --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}
-                --listen-client-urls {client} --advertise-client-urls {client}"""
-            self.spawn_program(*self.hosts[n].enter, self.program, "--data-dir", self.data / str(n), *options.split())
-        self.client("--wait", START_LIMIT_S)
+    def start(self) -> None:
+        for n in self.hosts:
+            self.spawn_member(n, "new")
+        for n in self.hosts:
+            await_start("a linearizable read", functools.partial(self.post, n, "kv/range", key="AA=="), poll_s=0.02)
+
+    resume = start
+
+    def add_replica(self) -> None:
+        def has_keys() -> bool:
+            return "kvs" in self.post(2, "kv/range", key="AA==", range_end="AA==", limit=1, serializable=True)
+
+        self.hosts[2] = Host(ALIAS)
+        self.post(1, "cluster/member/add", peerURLs=[f"http://{self.etcd_address(2, 2380)}"], isLearner=True)
+        self.spawn_member(2, "existing")
+        await_start("a first key", has_keys, poll_s=0.02)
+
+    def create_bucket(self, name: str) -> None:
+        """Keys need none."""
+
+    def scatter(self, count: int, size: int, in_bulk: bool = False) -> Any:
+        flags = f"-keys={count}", f"-size={size}", "-duration=1h", *(("-batch=128", "-clients=4") if in_bulk else ())
+        return json.loads(self.run(self.build / "etcd_bench", *flags, "scatter", *self.serve_etcd()))
 
     def bench(self, workload: str, **options: int) -> Any:
         def drive(way: tuple[int, bool], **changes: int) -> Any:
@@ -520,6 +608,7 @@ SYSTEMS = {
     "minio": Contender("MinIO", Minio, "minio"),
     "coded": Contender("Shoal, coded", CodedShoal, "shoal"),
     "etcd": Contender("etcd", Etcd, "etcd"),
+    "warm": Contender("Shoal, warm", WarmShoal, "shoal"),
     "zstd": Contender("Shoal, compressed", CompressedShoal, "shoal"),
     "encrypted": Contender("Shoal, encrypted", EncryptedShoal, "shoal"),
     "old": Contender("Baseline", Shoal, "baseline"),

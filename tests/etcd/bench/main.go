@@ -1,6 +1,7 @@
-// Bench is the client of the cases "gateway", "lag2" and "lag20" of tests/bench/versus. It uses etcd's own library.
+// Bench is the client of tests/bench/versus for etcd's API. It uses etcd's own library.
 //
 //	bench [FLAG...] put|get ENDPOINT...     prints operations, operations per second, p99 in ms, and its own CPU µs each
+//	bench [FLAG...] scatter ENDPOINT        writes -keys new keys with random names, and prints JSON as bench_s3 does
 //	bench [-duration D] lag ENDPOINT        prints the median and p99 ms to an event, the median ms of its put, and the peak MB
 //	bench leader ENDPOINT...                prints the position, from 1, of the member that leads
 //	bench -kill PID resume ENDPOINT...      kills the process, and prints the ms until a write succeeds again
@@ -14,6 +15,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,6 +29,7 @@ var (
 	duration    = flag.Duration("duration", 5*time.Second, "length of the run")
 	size        = flag.Int("size", 256, "bytes in a value")
 	keys        = flag.Int("keys", 1000, "keys to draw from")
+	batch       = flag.Int("batch", 1, "keys in one transaction of scatter")
 	victim      = flag.Int("kill", 0, "the process that resume kills")
 )
 
@@ -81,6 +84,33 @@ func load(ctx context.Context, all []*clientv3.Client, puts bool) {
 	fmt.Printf("%.0f %.0f %.2f %.1f\n", count, count/seconds, sorted[len(sorted)*99/100].Seconds()*1000, cpu/count)
 }
 
+func scatter(ctx context.Context, all []*clientv3.Client) {
+	latencies := make([]time.Duration, (*keys+*batch-1) / *batch)
+	var next, failed atomic.Int64
+	var group sync.WaitGroup
+	start := time.Now()
+	for i := range *clients {
+		group.Go(func() {
+			random, value := rand.NewChaCha8([32]byte{byte(i)}), make([]byte, *size)
+			for n := int(next.Add(1)) - 1; n < len(latencies); n = int(next.Add(1)) - 1 {
+				puts := make([]clientv3.Op, min(*batch, *keys-n**batch))
+				for k := range puts {
+					random.Read(value)
+					puts[k] = clientv3.OpPut(fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()), string(value))
+				}
+				sent := time.Now()
+				if _, err := all[i%len(all)].Txn(ctx).Then(puts...).Commit(); err != nil {
+					failed.Add(1)
+				}
+				latencies[n] = time.Since(sent)
+			}
+		})
+	}
+	group.Wait()
+	rate := float64(*keys) / time.Since(start).Seconds()
+	fmt.Printf(`{"failed":%d,"per_second":%.2f,"p99_ms":%.2f}`+"\n", failed.Load(), rate, percentile(latencies, 99))
+}
+
 func leader(ctx context.Context, all []*clientv3.Client) int {
 	return 1 + slices.IndexFunc(all, func(client *clientv3.Client) bool {
 		status, err := client.Status(ctx, client.Endpoints()[0])
@@ -115,7 +145,7 @@ func resume(ctx context.Context, all []*clientv3.Client) time.Duration {
 
 func main() {
 	if flag.Parse(); flag.NArg() < 2 {
-		log.Fatal("usage: bench [FLAG...] put|get|lag|leader|resume ENDPOINT...")
+		log.Fatal("usage: bench [FLAG...] put|get|scatter|lag|leader|resume ENDPOINT...")
 	}
 	// A deadline would add a header to each request.
 	ctx, cancel := context.WithCancel(context.Background())
@@ -123,6 +153,8 @@ func main() {
 	switch what, endpoints := flag.Arg(0), flag.Args()[1:]; what {
 	case "put", "get":
 		load(ctx, connect(ctx, endpoints, *connections), what == "put")
+	case "scatter":
+		scatter(ctx, connect(ctx, endpoints, *connections))
 	case "lag":
 		both := connect(ctx, endpoints, 2)
 		lag(ctx, both[0], both[1])
