@@ -652,6 +652,8 @@ void watch_begin(struct groups *g, enum watch_kind kind);
 
 /* admission.c */
 enum disk_level admission_level_of(const struct groups *g, uint32_t node);
+/* Returns whether the node, as a leader, would refuse a command with these traits. */
+bool admission_is_full_for(const struct groups *g, uint32_t node, unsigned traits);
 /* Returns the environment in which the leader or its quorum has no space for the command, or else DISK_ENVS. */
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size);
 /* Whether the leader accepts the command although that environment is full. */
@@ -970,8 +972,8 @@ bool replica_caught_up(const struct raft_status *status, uint64_t id);
 /* balance.c: moves leadership toward the placement */
 void balance_fire(struct timer *timer);
 /* Makes a leader with a full disk transfer its leadership as soon as another voter is ready. Returns false if the disk
- * is not full, no voter has caught up, or no majority has free space. */
-bool balance_give_up(struct replica *r);
+ * is not full, no voter has caught up, or no majority has space for a command with these traits. */
+bool balance_give_up(struct replica *r, unsigned traits);
 
 /* contact.c */
 void contact_note_current(struct replica *r); /* Call before the replica learns that a node is unreachable. */

@@ -788,6 +788,34 @@ void scenario_purge_waits(struct script *s) {
     fixture_end(d);
 }
 
+/* Leaves `left_bytes` on the disk of the name's leader. The other disks take removals, but no files. */
+static uint32_t overfill_leader(struct sim_fixture *d, const char *name, uint64_t left_bytes) {
+    fill_all(d, NO_NAMES);
+    fixture_run_for(d, SOON_MS);
+    const uint32_t leader = fixture_leader(d, fixture_group(d, name));
+    if (!d->script->failed) {
+        sim_disk_fill(fixture_host(d, leader), left_bytes);
+    }
+    fixture_run_for(d, 2000);
+    return leader;
+}
+
+void scenario_fullest_leader(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    script_expect(s, fixture_put(d, 1, "a", SMALL) == 0, "a put fails while there is free space");
+    script_expect(s, fixture_put(d, 1, "b", SMALL) == 0, "a put fails while there is free space");
+    uint32_t fullest = overfill_leader(d, "a", NO_LOGS);
+    int rc = fixture_remove_kept(d, fullest, "a");
+    script_expect(s, rc == 0, "a removal that fits a quorum returns %s", err_name(rc));
+
+    fullest = overfill_leader(d, "b", NO_LOGS / 2);
+    rc = remove_one(d, fullest, "b");
+    script_expect(s, rc == 0, "a purge that fits a quorum returns %s", err_name(rc));
+    expect_all_up(s, d);
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
 /* Stores or removes every `step`th small file. They are too many for the history, so it does not record them. */
 static void change_small_files(struct sim_fixture *d, enum user_kind kind, int step) {
     for (int i = 0; i < HEAP_FILES && !d->script->failed; i += step) {

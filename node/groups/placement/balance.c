@@ -193,7 +193,15 @@ uint32_t groups_hand_over(struct groups *g) {
     return left;
 }
 
-bool balance_give_up(struct replica *r) {
+/* A disk that is too full for new data still takes removals, which must not wait for the fullest node (I21). */
+static bool is_full_for(const struct groups *g, uint32_t node, unsigned traits) {
+    if (traits & COMMAND_ADDS_BYTES) {
+        return is_full(g, node);
+    }
+    return admission_is_full_for(g, node, traits);
+}
+
+bool balance_give_up(struct replica *r, unsigned traits) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER};
@@ -206,7 +214,7 @@ bool balance_give_up(struct replica *r) {
         if (row->flags & RAFT_VOTER) {
             voters++;
         }
-        if (!is_eligible(g, row) || is_full(g, row->node)) {
+        if (!is_eligible(g, row) || is_full_for(g, row->node, traits)) {
             continue;
         }
         below_limit++;

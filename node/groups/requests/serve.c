@@ -67,7 +67,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     if (full != DISK_ENVS && !admission_fits_key_reserve(r, req->bytes, req->size)) {
         g->params.metrics->disk_refusals[full]++;
         /* Refuse now, because a disk commit that runs out of space stops the node. */
-        const bool hands_over = balance_give_up(r);
+        const bool hands_over = balance_give_up(r, command_traits(req->bytes, req->size));
         refuse(g, call, hands_over ? ERR_BUSY : ERR_NO_SPACE, r->group);
         return;
     }

@@ -47,6 +47,10 @@ enum disk_level admission_level_of(const struct groups *g, uint32_t node) {
     return ping ? ping->level : DISK_LEVEL_NORMAL;
 }
 
+bool admission_is_full_for(const struct groups *g, uint32_t node, unsigned traits) {
+    return admission_level_of(g, node) >= refusal_level(traits, true);
+}
+
 /* ---- on the leader ----------------------------------------------------------------------------------------------- */
 
 /* Returns whether the follower needs a snapshot while snapshots are being refused. It may then report free space, but
