@@ -65,6 +65,7 @@ void verdict_correct_waiting(const struct swarm_seen *s, struct verdict_reason *
     case REMEDY_AWAIT_DRAIN:
     case REMEDY_AWAIT_RESCUE:
     case REMEDY_AWAIT_LEADER:
+    case REMEDY_AWAIT_ELECTION: /* the arcs of a leader whose report is lost count as leaderless */
         (void)verdict_explain_stalled(s, ", and ", out);
         break;
     default:

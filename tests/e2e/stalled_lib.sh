@@ -27,10 +27,15 @@ must_not_mislead() {
     ! grep -E 'start it|wait:|wait until|is running and reachable' "$work/status" || fail "the status gives useless advice"
 }
 
+# Leadership moves after the replicas, and the advice to wait for that is right.
+has_settled_with() { # PATTERN
+    status_has 1 "$1" && ! grep -q '^note: .* electing' "$work/status"
+}
+
 # must_be_replaced CAUSE RETURNS: node 4 goes out and stays out. It has returned so often before.
 must_be_replaced() {
     wait_for 180 "the rebuild of node 4" is_replaced 4
-    wait_for 60 "the cause in the status" status_has 1 "^ok.*node 4 $1"
+    wait_for 60 "the cause in the status" has_settled_with "^ok.*node 4 $1"
     must_not_mislead
     [ "$(grep -c 'is back and receives' "$work/1.log")" -eq "$2" ] || fail "node 4 has returned without working"
 }

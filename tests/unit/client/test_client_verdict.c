@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/base/stall_cause.h"
 #include "node/verdict/verdict.h"
 #include "crypto/count_of.h"
 #include "tests/unit/test.h"
@@ -353,6 +354,19 @@ TEST(a_withheld_host_is_a_note) {
     (void)state;
     expect_first_reason(members, 0, (struct facts){&small, 1, 1, 0}, VERDICT_OK,
                         "replicas are not moved to separate hosts yet, because node 3 has too little space");
+}
+
+TEST(a_stalled_node_is_the_cure_of_arcs_that_seem_to_elect) {
+    const struct client_message status = {.kind = CLIENT_STATUS_REPLY,
+                                          .u.status_reply = {ARCS(62, 0, 2), COPIES = {0, 0, 0, 64}, .self = 1}};
+    const struct client_member members[] = {{UP, .node = 1}, {UP, .node = 2}, {UP, .node = 3}};
+    struct fact stalled = {FACT_STALLED, 3, .value = STALL_LINK, .text = "node 3 loses large messages"};
+    struct swarm_verdict verdict;
+    (void)state;
+    verdict_reach(&status, members, 3, &(struct facts){&stalled, 1, 1, 0}, &verdict);
+    assert_int_equal(verdict.count, 2);
+    assert_string_equal(verdict.reasons[1].name, "electing");
+    assert_int_equal(verdict.reasons[1].advice.kind, REMEDY_CHECK_LINK);
 }
 
 TEST(a_status_at_its_size_limit_says_so) {
