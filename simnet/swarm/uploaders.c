@@ -56,7 +56,7 @@ struct uploader {
     struct model_part parts[PARTS + 1], sent;
     uint32_t sent_number, parts_left, rereads_left;
     struct piece range;       /* Of the current get. */
-    bool relies_on_checksums; /* That get does, at least in part. */
+    bool trusts_checksums;    /* That get does, for all chunks. */
     uint64_t sealed_misreads; /* Their number when it began. */
     struct buf pieces, file;
     bool completion_sent, is_composed;
@@ -214,7 +214,7 @@ static struct client_op *get(struct uploader *u, struct client *c) {
     if (prng_chance(p, PRNG_MILLION / 4)) {
         params.window = prng_range(p, SMALL_WINDOW, 2 * CHUNK_PLAIN_MAX);
     }
-    u->relies_on_checksums = params.trusts_checksums || u->range.length < u->file.size;
+    u->trusts_checksums = params.trusts_checksums;
     u->sealed_misreads = count_sealed_misreads(u);
     return client_get(c, NULL, &params);
 }
@@ -271,15 +271,29 @@ static void check_entry(struct uploader *u, const struct client_listed *l) {
     }
 }
 
+/* A range relies on checksums only in the chunks that it cuts, which reach at most a chunk's size into it. */
+static bool may_rely_on_checksums(const struct uploader *u, uint64_t at) {
+    const uint64_t end = u->range.offset + u->range.length;
+    const bool is_near_first_cut = u->range.offset > 0 && at - u->range.offset < CHUNK_PLAIN_MAX;
+    const bool is_near_last_cut = end < u->file.size && end - at < CHUNK_PLAIN_MAX;
+    return u->trusts_checksums || is_near_first_cut || is_near_last_cut;
+}
+
 /* Only a digest reveals wrong bytes that a disk has returned with a valid checksum (I8). */
 static bool may_be_delivered(const struct uploader *u, const uint8_t *bytes, size_t size) {
     if (size > u->range.length - u->seen) {
         return false;
     }
-    if (memcmp(bytes, u->file.bytes + u->range.offset + u->seen, size) == 0) {
+    const uint64_t first = u->range.offset + u->seen;
+    if (memcmp(bytes, u->file.bytes + first, size) == 0) {
         return true;
     }
-    return u->relies_on_checksums && count_sealed_misreads(u) != u->sealed_misreads;
+    for (size_t i = 0; i < size; i++) {
+        if (bytes[i] != u->file.bytes[first + i] && !may_rely_on_checksums(u, first + i)) {
+            return false;
+        }
+    }
+    return count_sealed_misreads(u) != u->sealed_misreads;
 }
 
 static void uploader_progress(struct task *t) {
