@@ -179,8 +179,9 @@ struct shoal_get_options {
     uint8_t padding_2[7];
 };
 /* Reads a file. All bytes come from one version, which stays readable on that node even if it is replaced or removed.
- * Each chunk is verified before it is returned. A whole file is also compared with its digest at the end, so treat it
- * as provisional until SHOAL_DONE. Unless `window` is below 4 MiB, up to 16 MiB more wait for verification. */
+ * Each whole chunk is verified before it is returned. A range's part of a chunk may be checked only by checksums, as
+ * with `trust_checksums`. A whole file is also compared with its digest at the end, so treat it as provisional until
+ * SHOAL_DONE. Unless `window` is below 4 MiB, up to 16 MiB more wait for verification. */
 struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal_get_options *options);
 /* Returns the next bytes without copying them, or SHOAL_DONE. */
 int shoal_read(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size);

@@ -131,7 +131,11 @@ class Files:
         timeout: float | None = None,
         raw: bool = False,
     ) -> bytes:
-        """Returns the verified content of a file, or `length` bytes from `offset`. It stops at the end."""
+        """Returns the content of a file, or `length` bytes from `offset`. It stops at the end.
+
+        A whole file is verified. A range may be checked only by a node's checksums, which miss bytes that bad
+        memory has changed. See "Reads that skip the digest" in the manual's limits.md.
+        """
         offset = _convert.integer("offset", offset, 0, _convert.INT64_MAX)
         end = _convert.INT64_MAX
         if length is not None:
