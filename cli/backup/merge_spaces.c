@@ -9,6 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "node/base/service_removals.h"
 
 #define KEYS_NAMED_MAX 5 /* of the added keys of a space, in the report */
 
@@ -26,8 +27,9 @@ static bool starts_with(const char *text, const char *prefix) {
 
 /* The state of running programs means nothing in another history, and the S3 settings have their own steps. */
 bool histories_space_has_data(const char *space) {
-    static const char *const prefixes[] = {"barrier/",   "elect/",   "known-service/", "lock/",
-                                           "s3-system/", "service/", "semaphore/",     LOAD_SPACE};
+    static const char *const prefixes[] = {"barrier/",   "elect/",     "known-service/",
+                                           "lock/",      "s3-system/", "service/",
+                                           "semaphore/", LOAD_SPACE,   SERVICE_REMOVALS_SPACE};
     for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
         if (starts_with(space, prefixes[i])) {
             return false;

@@ -160,6 +160,16 @@ static void note_jobs(const struct load_params *params) {
     catalog_cursor_free(cursor);
 }
 
+/* A registration belongs to a node of the old swarm, so no node of this one restores it. */
+static void note_services(struct shoal *shoal) {
+    const struct shoal_key *record;
+    struct shoal_op *op = shoal_kv_list(shoal, SHOAL_SERVICE_RECORDS, "", NULL);
+    while (shoal_key_next(op, &record) == 0) {
+        cli_note("service %s will not resolve until you register it again", record->key);
+    }
+    shoal_op_free(op);
+}
+
 /* A missing key may be a rule that denies access, and an overwrite would remove its present value. */
 static int check_key_gaps(const struct saved_snapshot *snapshot, const struct restore_options *o) {
     if (!snapshot->lacks_keys || o->skip_corrupt) {
@@ -192,6 +202,7 @@ static int restore_all(struct opened_snapshot *s, const struct restore_options *
     TRY(load_saved_snapshot(&s->params, &result));
     TRY(print_result(&s->params, &totals, &result, skipped, o->json));
     note_jobs(&s->params);
+    note_services(s->params.shoal);
     if (catalog_has_space(&s->catalog, S3_CONFIG_SPACE)) {
         cli_note("S3 keys and bucket policies are as in the backup; check them with 'shoal key review'");
     }
@@ -726,7 +737,7 @@ const struct cli_command command_restore = {
         "Without NAME and --to, it loads the whole snapshot into an empty swarm, if it fits. Revisions and\n"
         "lock tokens continue above those of the old swarm. Files get new version ids and storage times.\n"
         "Start other clients only afterwards. If the command is interrupted, run it again to resume. Jobs\n"
-        "are signed for one swarm, so submit them again; the command lists those that were active.\n\n"
+        "and services belong to one swarm, so submit and register them again; the command lists them.\n\n"
         "With --merge, a swarm in use gets the buckets, files, old versions, keys of spaces and denials of\n"
         "access that it lacks. The saved content of a file that differs becomes NAME.conflict-TAG. The report\n"
         "lists conflicts and differences in access, and the exit code is 7 if some content stays in BACKUP.\n\n"

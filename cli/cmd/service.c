@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/coord/registration.h"
 #include "cli/coord/service_instance.h"
@@ -25,6 +26,9 @@
 #define CRITICAL_MS 3600000
 #define INSTANCES_MAX 4096
 #define PICK_HASH "hash="
+#define TURN_SUFFIX "/turn-"
+#define TURN_HASH_SIZE 8 /* bytes */
+#define TURN_NAME_MAX (SHOAL_SPACE_NAME_MAX - sizeof("counter/" TURN_SUFFIX) - HEX_SIZE(TURN_HASH_SIZE))
 
 struct service_command {
     struct cli_args *args;
@@ -133,6 +137,9 @@ static int service_ls(struct service_command *s) {
     if (s->given.json) {
         json_end(&s->list);
     }
+    if (s->given.name && s->count == 0 && !s->stale) {
+        registration_note_removal(s->shoal, s->given.name);
+    }
     return CLI_DONE;
 }
 
@@ -192,16 +199,48 @@ static const struct service_instance *pick_by_key(const struct service_command *
     return &s->instances[best];
 }
 
-static int next_sequence(struct service_command *s, uint64_t *ret_sequence) {
-    const struct shoal_key *counter;
-    struct shoal_op *op = shoal_service_turn(s->shoal, s->given.name);
-    int rc = shoal_key_next(op, &counter);
-    if (rc != 0) {
-        *ret_sequence = 0;
-        return cli_report(op, rc);
+/* The name is the same for any order of the tags. It starts with that of the service, so that the same prefixes cover
+ * it. The service's own spaces cannot hold it, because older clients take every other key there for an instance. */
+static void name_counter(const struct service_command *s, char out[SHOAL_SPACE_NAME_MAX]) {
+    char hash[HEX_SIZE(TURN_HASH_SIZE)];
+    struct digest digest;
+    json_t *set = json_object(), *tag;
+    size_t i;
+    json_array_foreach(s->given.tags, i, tag) {
+        CHECK(json_object_set_new(set, json_string_value(tag), json_string(s->given.name)) == 0);
     }
-    *ret_sequence = strtoull(counter->value, NULL, 10);
-    return CLI_DONE;
+    char *text = json_dumps(set, JSON_COMPACT | JSON_SORT_KEYS);
+    CHECK(text);
+    digest_of_parts(&(const struct digest_part){text, strlen(text)}, 1, &digest);
+    hex_encode(digest.bytes, TURN_HASH_SIZE, hash);
+    (void)snprintf(out, SHOAL_SPACE_NAME_MAX, "%.*s" TURN_SUFFIX "%s", (int)TURN_NAME_MAX, s->given.name, hash);
+    free(text);
+    json_decref(set);
+}
+
+/* Advances the round-robin counter of the selected tags. A client that may not do so gets a random turn. */
+static int next_turn(struct service_command *s, uint64_t *ret_turn) {
+    char name[SHOAL_SPACE_NAME_MAX];
+    const struct shoal_key *key;
+    struct shoal_op *op;
+    int64_t turn = 0;
+    int rc;
+    if (json_array_size(s->given.tags) > 0) {
+        name_counter(s, name);
+        op = shoal_counter_add(s->shoal, name, 1, NULL);
+        rc = shoal_counter_value(op, &turn, NULL);
+    } else {
+        op = shoal_service_turn(s->shoal, s->given.name);
+        rc = shoal_key_next(op, &key);
+        turn = rc == 0 ? strtoll(key->value, NULL, 10) : 0;
+    }
+
+    if (rc == SHOAL_ERR_DENIED) {
+        *ret_turn = draw(s->count);
+        return CLI_DONE;
+    }
+    *ret_turn = (uint64_t)turn;
+    return cli_report(op, rc);
 }
 
 /* Keeps the passing instances. If there is none and most are lost, it keeps those that passed before they were lost. */
@@ -234,11 +273,7 @@ static void keep_candidates(struct service_command *s) {
     s->count = count;
 }
 
-/* `sequence` is the value of the round-robin counter, or 0. */
-static const struct service_instance *pick_instance(struct service_command *s, uint64_t sequence) {
-    if (sequence > 0) {
-        return &s->instances[sequence % s->count];
-    }
+static const struct service_instance *pick_instance(struct service_command *s) {
     if (strcmp(s->pick, "random") == 0) {
         return &s->instances[draw(s->count)];
     }
@@ -252,7 +287,7 @@ static const struct service_instance *pick_instance(struct service_command *s, u
 }
 
 static int service_resolve(struct service_command *s) {
-    uint64_t sequence = 0;
+    uint64_t turn = 0;
     TRY(read_instances(s));
     keep_candidates(s);
     if (s->count == 0) {
@@ -260,10 +295,13 @@ static int service_resolve(struct service_command *s) {
         return CLI_NOT_FOUND;
     }
 
+    const struct service_instance *instance;
     if (!s->stale && strcmp(s->pick, "round-robin") == 0) { /* the shared counter needs a leader */
-        TRY(next_sequence(s, &sequence));
+        TRY(next_turn(s, &turn));
+        instance = &s->instances[turn % s->count];
+    } else {
+        instance = pick_instance(s);
     }
-    const struct service_instance *instance = pick_instance(s, sequence);
     if (s->given.json) {
         service_instance_print_json(JSON_TO(stdout), instance, s->stale);
     } else {
@@ -360,6 +398,14 @@ static int read_tag(const struct cli_value *value) {
 
 static int read_check(const struct cli_value *value) {
     *(const char **)value->field = value->text + strspn(value->text, " \t\n");
+    return CLI_END;
+}
+
+static int read_remove_after(const struct cli_value *value) {
+    if (strcasecmp(value->text, "never") != 0 && strcasecmp(value->text, "forever") != 0) {
+        return cli_read_duration(value);
+    }
+    *(uint64_t *)value->field = SHOAL_FOREVER;
     return CLI_END;
 }
 
@@ -498,15 +544,17 @@ static const struct cli_option options[] = {
      CLI_COUNT(struct service_command, given.fall, 1, 100), INVALID},
     {"rise", 0, "N", "Mark it passing again after N successful checks in a row (default 2).",
      CLI_COUNT(struct service_command, given.rise, 1, 100), INVALID},
-    {"remove-after", 0, "TIME", "Deregister the instance when it has been critical for TIME (default 1h).",
-     CLI_DURATION(struct service_command, given.critical_ms, 0, UINT64_MAX), INVALID},
+    {"remove-after", 0, "TIME",
+     "Deregister the instance when it has been critical for TIME (default 1h). With 'never', it stays, and passes "
+     "again after a repair.",
+     CLI_INTEGER(read_remove_after, struct service_command, given.critical_ms, 0, UINT64_MAX), INVALID},
     {"ttl", 0, "TIME", "Mark it lost when its node is unreachable for TIME (2s to 24h; default 15s).",
      CLI_DURATION(struct service_command, given.ttl_ms, SHOAL_TTL_MIN_MS, SHOAL_TTL_MAX_MS), INVALID},
     {"foreground", 0, NULL, "Keep running, and deregister when interrupted. Use it in a service manager.",
      CLI_FLAG(struct service_command, given.foreground)},
     {"pick", 0, "HOW",
-     "Choose by 'weighted' (default), 'random', 'least-time' (the faster of two), 'round-robin' (across all clients) "
-     "or 'hash=KEY' (stable for each KEY).",
+     "Choose by 'weighted' (default), 'random', 'least-time' (the faster of two), 'round-robin' (across all clients "
+     "with the same tags; random for a login that may only read) or 'hash=KEY' (stable for each KEY).",
      CLI_FIELD(read_pick, const char *, struct service_command, pick), INVALID},
     {"json", 0, NULL,
      "Print {address, state, weight, stale, reason}; 'ls' prints a list, or [{name, instances}] without a NAME.",
@@ -528,7 +576,8 @@ const struct cli_command command_service = {
         "'register' returns when the instance is listed. A background process then runs the checks until the\n"
         "instance is deregistered or registered again, or its node drains. A lost instance returns with its\n"
         "node, also after a reboot. An instance without a check always passes. 'ls' shows the reason if the\n"
-        "last check failed, and shows a lost instance for ten minutes.\n\n"
+        "last check failed, and shows a lost instance for ten minutes. The node logs each instance that is\n"
+        "deregistered without a command, and 'ls' names the last one if the service has none left.\n\n"
         "'resolve' prints the address of one passing instance, or exits with 3 if there is none. It uses the\n"
         "last known list, with a warning, if none passes and more than half are lost, or if there is no\n"
         "quorum for two seconds.\n\n"

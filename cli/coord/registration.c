@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <syslog.h>
 #include <unistd.h>
 
 #include "cli/coord/own_node.h"
@@ -18,11 +19,14 @@
 #include "cli/term/json.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "node/base/service_removals.h"
 #include "node/system/system.h"
 
 #define PAUSE_MS 250
 #define DRAIN_POLL_MS 1000 /* a node that drains faster looks like one that has stopped */
 #define STATUS_TIMEOUT_MS 2000
+#define REMOVAL_TIMEOUT_MS 10000
+#define REMOVAL_SIZE (HEALTH_ADDRESS_MAX + 256)
 
 struct registration {
     const struct registration_params *params;
@@ -40,6 +44,7 @@ struct registration {
     uint64_t polled_ms;  /* the node last reported whether it is draining */
     const char *printed; /* the last state */
     bool unreachable;
+    bool is_superseded; /* another client has ended the registration */
 };
 
 static int fail(const struct registration_params *params, const char *why) {
@@ -186,6 +191,7 @@ static const char *keeper_step(struct registration *r) {
     const struct shoal_registration *state;
     const int rc = shoal_service_state(r->op, &state);
     if (rc == SHOAL_ERR_NOT_FOUND) {
+        r->is_superseded = true;
         return "another client deregistered it or registered it again";
     }
     if (rc != 0) {
@@ -197,7 +203,8 @@ static const char *keeper_step(struct registration *r) {
         start_check(r);
     }
     if (!r->passing && sys_boot_ms() - r->changed_ms >= params->critical_ms) {
-        return "deregistered because it was critical for too long";
+        return "deregistered because it was critical for too long; register it again, with --remove-after never to "
+               "keep it";
     }
     if (sys_boot_ms() < r->polled_ms + DRAIN_POLL_MS) {
         return NULL;
@@ -209,6 +216,28 @@ static const char *keeper_step(struct registration *r) {
         return "the data directory of its node was removed";
     }
     return NULL;
+}
+
+/* A detached keeper has no output. Its node logs the row, and the system log serves if the row cannot be written. */
+static void report_removal(struct registration *r, const char *why) {
+    const struct registration_params *params = r->params;
+    char time[FORMAT_TIME_MAX], text[REMOVAL_SIZE];
+    format_time(sys_wall_ms(), time);
+    (void)snprintf(text, sizeof(text), "%s at %s: %s", params->address, time, why);
+    cli_sanitise(text);
+    struct shoal_op *op = shoal_kv_put(r->shoal, SERVICE_REMOVALS_SPACE, params->name, text, strlen(text), NULL);
+    if (shoal_finish(shoal_op_set_timeout(op, REMOVAL_TIMEOUT_MS)) != 0 && !params->foreground) {
+        syslog(LOG_DAEMON | LOG_WARNING, "service %s %s", params->name, text);
+    }
+}
+
+void registration_note_removal(struct shoal *s, const char *name) {
+    const struct shoal_key *removal;
+    struct shoal_op *op = shoal_op_set_timeout(shoal_kv_get(s, SERVICE_REMOVALS_SPACE, name, NULL), STATUS_TIMEOUT_MS);
+    if (shoal_key_next(op, &removal) == 0) {
+        cli_note("the last automatic removal from service %s was %s", name, removal->value);
+    }
+    shoal_op_free(op);
 }
 
 static int leave(struct registration *r) {
@@ -230,6 +259,9 @@ static int keep_until_end(struct registration *r) {
     }
 
     health_check_cancel(&r->check);
+    if (why && !r->is_superseded) {
+        report_removal(r, why);
+    }
     const int rc = leave(r);
     if (why && rc == 0 && r->record.revision != 0) {
         const int status = service_record_remove(r->shoal, r->params, &r->record, SHOAL_FOREVER, &removed);
@@ -291,6 +323,16 @@ static void warn_of_reboot(struct registration *r, bool restorable) {
     }
 }
 
+static void note_removal_rule(const struct registration_params *params) {
+    char span[FORMAT_DURATION_MAX];
+    if (params->check && params->critical_ms != SHOAL_FOREVER && isatty(STDERR_FILENO) == 1) {
+        format_duration(params->critical_ms, span);
+        cli_note("an instance that is critical for %s is deregistered, and does not return by itself; --remove-after "
+                 "never keeps it",
+                 span);
+    }
+}
+
 static int list_and_keep(struct registration *r, bool restorable) {
     const struct registration_params *params = r->params;
     const struct shoal_registration *state;
@@ -302,6 +344,7 @@ static int list_and_keep(struct registration *r, bool restorable) {
 
     print_changes(r, state);
     warn_of_reboot(r, restorable);
+    note_removal_rule(params);
     if (params->foreground) {
         return keep_until_end(r);
     }

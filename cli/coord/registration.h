@@ -18,7 +18,7 @@ struct registration_params {
     json_t *tags;
     uint64_t weight, every_ms, fall, rise;
     uint64_t ttl_ms;
-    uint64_t critical_ms; /* it is removed after being critical for this long */
+    uint64_t critical_ms; /* it is removed after being critical for this long; or SHOAL_FOREVER */
     uint64_t timeout_ms;  /* of a check */
     bool insecure, foreground, json;
 };
@@ -27,6 +27,8 @@ struct registration_params {
  * error, and returns the exit status. */
 int registration_run(const struct registration_params *params);
 void registration_print_state(const struct registration_params *params, const char *state);
+/* Prints a note on the last instance of the service that was deregistered without a command, if there is one. */
+void registration_note_removal(struct shoal *s, const char *name);
 
 /* Starts a detached process that restores the node's background registrations as soon as the node serves and has a
  * quorum. A node calls this before it starts threads. Prints a warning on failure. */

@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
 #include "node/base/s3_config.h"
+#include "node/base/service_removals.h"
 
 #define UTF8_CHARACTER_MAX 4
 
@@ -67,8 +68,12 @@ static bool has_prefix(struct space_text text, const char *prefix) {
     return text.size >= strlen(prefix) && memcmp(text.bytes, prefix, strlen(prefix)) == 0;
 }
 
+static bool equals(struct space_text text, const char *whole) {
+    return text.size == strlen(whole) && has_prefix(text, whole);
+}
+
 bool space_is_s3_config(struct space_text name) {
-    return name.size == strlen(S3_CONFIG_SPACE) && has_prefix(name, S3_CONFIG_SPACE);
+    return equals(name, S3_CONFIG_SPACE);
 }
 
 /* Whether the transaction requires that the row does not exist, which it expresses as a revision of 0. A write under
@@ -143,6 +148,24 @@ static void describe_policy_change(const struct space_step *step, char out[AUDIT
                    step->kind == SPACE_REMOVE ? "remove" : "set", (int)(slash - bucket), bucket);
 }
 
+/* ---- transactions ----------------------------------------------------------------------------------------------- */
+
+enum audited_space audit_find_space(struct space_text name) {
+    if (space_is_s3_config(name)) {
+        return AUDITED_S3_CONFIG;
+    }
+    return equals(name, SERVICE_REMOVALS_SPACE) ? AUDITED_SERVICE_REMOVALS : AUDITED_NONE;
+}
+
+static void audit_service_removal(struct service_request *r, const struct space_step *step) {
+    char change[AUDIT_CHANGE_SIZE];
+    if (step->kind == SPACE_PUT && cbor_is_text(step->value.bytes, step->value.size)) {
+        (void)snprintf(change, sizeof(change), "service %.*s %.*s", (int)step->keys.key.size, step->keys.key.bytes,
+                       (int)step->value.size, (const char *)step->value.bytes);
+        audit_change(r, change);
+    }
+}
+
 void audit_steps(struct service_request *r, struct space_bytes body) {
     const struct space_keys all = {.span = SPACE_PREFIX, .key = {S3_KEY_ROW, strlen(S3_KEY_ROW)}};
     struct space_step steps[SPACE_LARGE_STEPS_MAX];
@@ -156,7 +179,9 @@ void audit_steps(struct service_request *r, struct space_bytes body) {
         if (step->when == SPACE_IF || !writes) {
             continue;
         }
-        if (space_keys_overlap(&step->keys, &all)) {
+        if (r->audited_space == AUDITED_SERVICE_REMOVALS) {
+            audit_service_removal(r, step);
+        } else if (space_keys_overlap(&step->keys, &all)) {
             describe_key_change(steps, count, step, change);
             audit_change(r, change);
         } else if (is_policy_row(step->keys.key)) {

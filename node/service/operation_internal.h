@@ -82,24 +82,26 @@ struct requests {
     LIST_HEAD(, service_request) stop_watches;
 };
 
+enum audited_space { AUDITED_NONE, AUDITED_S3_CONFIG, AUDITED_SERVICE_REMOVALS };
+
 struct service_request {
     uint32_t magic;                    /* valid until the request ends */
     const struct service_params *node; /* the node's modules */
     const struct operation *operation;
     uint64_t began_us;
-    int status;                    /* of its response */
-    void *work;                    /* state of the operation */
-    struct requests *all;          /* the requests in progress, including this one */
-    struct channel *channel;       /* NULL if the client is gone; responses are then dropped */
-    bool is_counted;               /* in all->count */
-    bool is_write;                 /* see request_begin_write */
-    bool admits_users;             /* its client admits users by this history's keys and policies */
-    bool offered;                  /* PUT: `work` is a struct offered_put */
-    bool checks_body;              /* `body` collects the body for the rights check */
-    bool may_change_space;         /* TRANSACT: the rights allow steps that write */
-    bool audits_body;              /* `body` collects it for audit_steps */
-    char pool[JOB_POOL_SIZE];      /* TRANSACT: the pool of jobs to which the space belongs, or "" */
-    enum service_phase awaited_in; /* the phase of a stop that waits for it */
+    int status;                       /* of its response */
+    void *work;                       /* state of the operation */
+    struct requests *all;             /* the requests in progress, including this one */
+    struct channel *channel;          /* NULL if the client is gone; responses are then dropped */
+    bool is_counted;                  /* in all->count */
+    bool is_write;                    /* see request_begin_write */
+    bool admits_users;                /* its client admits users by this history's keys and policies */
+    bool offered;                     /* PUT: `work` is a struct offered_put */
+    bool checks_body;                 /* `body` collects the body for the rights check */
+    bool may_change_space;            /* TRANSACT: the rights allow steps that write */
+    enum audited_space audited_space; /* unless AUDITED_NONE, `body` collects it for audit_steps */
+    char pool[JOB_POOL_SIZE];         /* TRANSACT: the pool of jobs to which the space belongs, or "" */
+    enum service_phase awaited_in;    /* the phase of a stop that waits for it */
     struct staleness staleness;
     struct buf body;
     char *audit_event; /* NULL: it is not an administrative change */
@@ -150,9 +152,10 @@ void request_free_work(struct service_request *r);
 void audit_begin(struct service_request *r, const struct client_message *message);
 void audit_change(struct service_request *r, const char *change); /* for a change in the body */
 void audit_end(const struct service_request *r);
-/* S3 keys are rows of a space. For that space, audit_steps logs the changes among the steps of a transaction, and
- * audit_unmet logs that its conditions did not hold. */
+/* S3 keys and the removals of services are rows of spaces. For those, audit_steps logs the changes among the steps of a
+ * transaction, and audit_unmet logs that its conditions did not hold. */
 bool space_is_s3_config(struct space_text name);
+enum audited_space audit_find_space(struct space_text name);
 void audit_steps(struct service_request *r, struct space_bytes body);
 void audit_unmet(const struct service_request *r);
 

@@ -136,10 +136,10 @@ static void begin(struct channel *channel, const struct operation *op, const str
     r->checks_body = rights_need_body(&channel->principal->rights, &op->rule);
     if (message->kind == CLIENT_TRANSACT) {
         r->may_change_space = rights_may_change_space(&channel->principal->rights, message->u.space.name);
-        r->audits_body = space_is_s3_config(message->u.space.name);
+        r->audited_space = audit_find_space(message->u.space.name);
         job_requests_pool(message->u.space.name, r->pool);
     }
-    if (r->audits_body || r->pool[0] != '\0') {
+    if (r->audited_space != AUDITED_NONE || r->pool[0] != '\0') {
         r->checks_body = true;
     }
 
@@ -206,7 +206,7 @@ static void check_input(struct service_request *r, const struct client_message *
         return;
     }
 
-    if (r->audits_body) {
+    if (r->audited_space != AUDITED_NONE) {
         audit_steps(r, body);
     }
     if (body.size > 0) {

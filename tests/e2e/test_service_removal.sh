@@ -1,0 +1,109 @@
+#!/bin/sh
+# Services: the removal of critical instances and its record, round robin for tags and readers, and a restored swarm.
+# shellcheck shell=dash source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+command -v script >/dev/null || skip "script is not installed"
+found 1 --arcs 4 --replicas 1
+cd "$work" || exit 1
+export HOME="$work/home" XDG_CONFIG_HOME="$work/config"
+
+on_terminal() { # ARGUMENTS
+    SHOAL_DATA=$work/1 SHELL=/bin/sh script -qec "'$SHOAL' $1" /dev/null </dev/null | tr -d '\r'
+}
+
+resolves() { # NAME
+    shoal 1 service resolve "$1" >/dev/null 2>&1
+}
+
+is_empty() { # NAME
+    [ "$(shoal 1 service ls --json "$1" 2>/dev/null)" = '[]' ]
+}
+
+# --- removal ----------------------------------------------------------------------------------------------------------
+
+check="--check 'test -e repaired' --every 100ms"
+on_terminal "service register default 10.0.0.1:1 $check" | grep -q 'critical for 1h is deregistered.*--remove-after never' ||
+    fail "a terminal does not show the rule"
+[ "$(on_terminal "service register db 10.0.0.1:1 $check --remove-after never")" = 'db 10.0.0.1:1: critical' ] ||
+    fail "a rule is shown that does not apply"
+expect 0 "a registration by a script" shoal 1 service register cache 10.0.0.1:2 --check false --remove-after 1s
+[ "$(cat stdout stderr)" = 'cache 10.0.0.1:2: critical' ] || fail "a script gets: $(cat stdout stderr)"
+refused 2 'invalid option value' "another word" shoal 1 service register db 10.0.0.1:1 --remove-after sometime
+# Older releases read the setting as a number of 64 bits without a sign.
+[ "$(shoal 1 kv get service-registry 'db 10.0.0.1:1' | jq '.settings[5]')" = -1 ] || fail "the record has another setting"
+
+wait_for 30 "the removal" is_empty cache
+wait_for 30 "its line in the node's log" grep -q 'audit: .*service cache 10.0.0.1:2 at .*critical for too long' 1.log
+expect 0 "a listing" shoal 1 service ls cache
+[ ! -s stdout ] || fail "the listing has a row"
+grep -q '10.0.0.1:2 at .*critical for too long' stderr || fail "the listing does not explain why it is empty"
+
+: >repaired
+wait_for 30 "an instance that is never removed passes after its repair" resolves db
+expect 0 "a removal by a command" shoal 1 service deregister default 10.0.0.1:1
+expect 3 "which needs no explanation" shoal 1 kv get service-removals default
+
+# A login with prefixes cannot write the row. Its keeper gets a /dev with the socket of a mock system log.
+shoal 1 invite --client --prefix app/ | "$SHOAL" login --as writer >/dev/null || fail "no login"
+if unshare --mount true 2>/dev/null; then
+    mkdir dev && : >dev/null
+    python3 -c 'import socket; s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind("dev/log"); print(s.recv(999))' >syslog &
+    pids="$pids $!"
+    wait_for 30 "the mock" test -S dev/log
+    # shellcheck disable=SC2016 # the inner shell expands it
+    expect 0 "a registration with a prefix" unshare --mount sh -ec 'mount --bind /dev/null dev/null; mount --rbind dev /dev
+        "$0" service -s writer register app/db 10.0.0.1:3 --check false --remove-after 1s' "$SHOAL"
+    wait_for 30 "its removal in the system log" grep -q 'service app/db 10.0.0.1:3 at .*critical for too long' syslog
+else
+    echo 'skip: a private system log needs root'
+fi
+
+# --- round robin ------------------------------------------------------------------------------------------------------
+
+for instance in blue:1 blue:2 green:3 green:4; do
+    shoal 1 service register app/web "10.0.0.2:${instance#*:}" --tag "${instance%:*}" --tag all >/dev/null || fail "no $instance"
+done
+
+next() { # OPTION...
+    "$SHOAL" service "$@" --pick round-robin resolve app/web || fail "resolve $*"
+}
+
+takes_turns() { # OPTION...: two look-ups alternate, and reach all four instances
+    for _ in 1 2; do
+        next "$@" --tag blue
+        next "$@" --tag green
+    done >turns
+    [ "$(sort -u turns | wc -l)" -eq 4 ] || fail "the turns with $* are: $(cat turns)"
+}
+
+takes_turns -d 1
+[ "$(next -d 1 --tag blue --tag all)" != "$(next -d 1 --tag all --tag blue --tag all)" ] || fail "the order of tags counts"
+[ "$(for _ in 1 2 3 4; do next -d 1; done | sort -u | wc -l)" -eq 4 ] || fail "no turns without a tag"
+[ "$(shoal 1 kv ls --json known-service/app/web | grep -o '"key"' | wc -l)" -eq 5 ] || fail "older clients see further instances"
+takes_turns -s writer
+ok "each set of tags has its own turns"
+
+shoal 1 invite --client --allow read | "$SHOAL" login --as reader >/dev/null || fail "no login"
+reader_gets() { # ADDRESS [OPTION...]
+    local address="$1"
+    shift
+    [ "$(next -s reader "$@")" = "$address" ]
+}
+for port in 1 2; do
+    wait_for 60 "a reader gets port $port" reader_gets "10.0.0.2:$port" --tag blue
+done
+next -s reader | grep -qx '10.0.0.2:[1-4]' || fail "a reader gets nothing without a tag"
+ok "a login that may only read gets a random instance"
+
+# --- a restored swarm -------------------------------------------------------------------------------------------------
+
+expect 0 "a backup" shoal 1 backup saved
+found 2 --arcs 4 --replicas 1
+expect 0 "a restore" shoal 2 restore saved
+! grep -q service stdout || fail "standard output has changed"
+sed -n 's/^shoal: note: service \(.*\) will not resolve until you register it again$/\1/p' stderr >missing
+[ "$(cut -d ' ' -f 1 missing | uniq -c | xargs)" = '4 app/web 1 db' ] || fail "the restore names: $(cat stderr)"
+expect 3 "such a service is missing" shoal 2 service resolve db
+expect 0 "a new registration" shoal 2 service register db 10.0.0.1:1
+expect 0 "makes it resolve" shoal 2 service resolve db
