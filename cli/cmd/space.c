@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/cmd/complete.h"
 #include "cli/coord/key_format.h"
 #include "cli/coord/space_args.h"
 #include "cli/term/connect.h"
@@ -124,6 +125,10 @@ static const struct space_setting {
                 {"history-size=", "a size above 0, such as history-size=256MiB", parse_size,
                  offsetof(struct shoal_space_options, history_bytes), true}};
 #define SETTINGS COUNT_OF(settings)
+
+const char *space_setting_prefix(size_t index) {
+    return index < SETTINGS ? settings[index].prefix : NULL;
+}
 
 static bool is_unlimited(const char *text) {
     return strcasecmp(text, "forever") == 0 || strcasecmp(text, "unlimited") == 0;

@@ -27,7 +27,8 @@ function print_command(c,    i, condition) {
     print "complete -c shoal -n '__shoal_command_is \"\" help' -f -a " c " -d " quote(summary[c])
     condition = "__shoal_command_is " c
     if (subcommands[c] != "") {
-        print "complete -c shoal -n " quote(condition "; and not __fish_seen_subcommand_from " subcommands[c]) \
+        print "complete -c shoal -n " quote(condition "; and not __fish_seen_subcommand_from " subcommands[c] \
+            "; and not contains -- -- (commandline -opc)") \
             " -f -a " quote(subcommands[c])
     }
     for (i = 1; i <= options[c]; i++) {

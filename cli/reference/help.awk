@@ -39,10 +39,11 @@ function choices(text) {
 }
 
 # A subcommand is a lower-case word that comes first in a synopsis line, not counting the parts in brackets.
+# A word before a setting, as in "set swarm replicas=N", is an operand.
 function parse_subcommands(text,    word, verb, count, i) {
     while (gsub(/\[[^][]*\](\.\.\.)?/, "", text) > 0) {
     }
-    if (split(text, word, " ") < 3 || word[3] !~ /^[a-z][a-z|-]*$/) {
+    if (split(text, word, " ") < 3 || word[3] !~ /^[a-z][a-z|-]*$/ || word[4] ~ /=/) {
         return
     }
     count = split(word[3], verb, "|")

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/term/parse.h"
+#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/prefix.h"
 
@@ -44,27 +45,32 @@ static int take_capacity(const char *capacity, struct member_settings *s) {
     return 0;
 }
 
+static int take_role(const char *role, struct member_settings *s) {
+    s->which |= SETTING_ROLE;
+    return member_role_parse(role, &s->role);
+}
+
+static const struct {
+    const char *prefix, *remedy;
+    int (*take)(const char *value, struct member_settings *s);
+} settings[] = {
+    {"name=", "expected 1 to 63 ASCII characters without spaces or '=', and not only digits", take_name},
+    {"zone=", "expected at most 63 ASCII characters without spaces", take_zone},
+    {"role=", "expected steady, part-time or witness", take_role},
+    {"capacity=", "expected a size of at least 16MiB, such as 500GB or 10TiB, or all", take_capacity},
+};
+
+const char *settings_prefix(size_t index) {
+    return index < COUNT_OF(settings) ? settings[index].prefix : NULL;
+}
+
 int settings_parse(const char *text, struct member_settings *s, const char **ret_remedy) {
-    const char *name = after_prefix(text, "name=");
-    const char *zone = after_prefix(text, "zone=");
-    const char *role = after_prefix(text, "role=");
-    const char *capacity = after_prefix(text, "capacity=");
-    if (name) {
-        *ret_remedy = "expected 1 to 63 ASCII characters without spaces or '=', and not only digits";
-        return take_name(name, s);
-    }
-    if (zone) {
-        *ret_remedy = "expected at most 63 ASCII characters without spaces";
-        return take_zone(zone, s);
-    }
-    if (role) {
-        *ret_remedy = "expected steady, part-time or witness";
-        s->which |= SETTING_ROLE;
-        return member_role_parse(role, &s->role);
-    }
-    if (capacity) {
-        *ret_remedy = "expected a size of at least 16MiB, such as 500GB or 10TiB, or all";
-        return take_capacity(capacity, s);
+    for (size_t i = 0; i < COUNT_OF(settings); i++) {
+        const char *value = after_prefix(text, settings[i].prefix);
+        if (value) {
+            *ret_remedy = settings[i].remedy;
+            return settings[i].take(value, s);
+        }
     }
     *ret_remedy = "expected name=NAME, zone=ZONE, role=ROLE or capacity=SIZE";
     return ERR_INVALID;

@@ -73,6 +73,27 @@ completes("ls -d ~/absent do\t", "do")
 completes("cat raw/\t", "raw/zplain")
 completes("cat many/f\t", "many/f")
 completes("cat many/f00999\t", "many/f00999.txt")
+for command in ("remove", "maintain", "drain", "ok-to-stop", "abandon", "set", "remove --force"):
+    completes(f"{command} al\t", "alpha")
+    completes(f"{command} lo\t", "lo")
+completes("maintain 1\t--end", "--end")  # The space shows that the number was accepted.
+completes("set sw\tr\t3", "replicas=3")
+completes("set alpha ca\t1GB", "capacity=1GB")
+completes("set alpha zone=a ro\tw\t", "role=witness")
+completes("bucket se\tdo\t", "docs")
+completes("bucket set docs ke\t30d", "keep=30d")
+completes("bucket set docs la\t", "la")
+completes("bucket -d ~/absent create new la\tfs", "layout=fs")
+completes("bucket key export do\t", "docs")
+completes("snapshot ls do\t", "docs")
+completes("mount do\tlo\t", "local")
+completes("space set ap\tsi\t1GB", "size=1GB")
+completes("kv get ap\t", "app/settings")
+completes("queue ls th\t", "thumbnails")
+for command in ("status", "bucket", "bucket set docs", "kv get app/settings", "job show", "upgrade", "help"):
+    completes(f"{command} loca\t", "loca")
+for command in ("digest", "backup", "restore", "job apply", "txn", "lock name -- cat", "node --config"):
+    completes(f"{command} loca\t", "local")
 os.kill(node, signal.SIGSTOP)
 try:
     completes("cat docs/r\t", "docs/r")

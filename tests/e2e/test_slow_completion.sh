@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stored names in a terminal: completion in bash, zsh and fish, and listings. NAMES is the size of the large folder.
+# Completion of operands in bash, zsh and fish, and listings on a terminal. NAMES is the size of the large folder.
 # shellcheck shell=dash source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -8,7 +8,7 @@ for tool in zsh fish python3 script curl; do
 done
 reference=$(cd "$(dirname "$SHOAL")/reference" && pwd) || fail "the build has no reference directory"
 names=${NAMES:-$((100000 / patience))}
-found 1 --replicas 1 --arcs 4
+found 1 --replicas 1 --arcs 4 --name alpha
 found 2 --replicas 1 --arcs 4
 cd "$work" || exit 1
 mkdir -p bin cwd functions odd many fish/generated_completions
@@ -33,6 +33,8 @@ done
 for name in docs/report 'docs/my dir/notes' plain raw/zplain; do
     put 1 cwd/local "$name" || fail "put $name"
 done
+shoal 1 kv put app/settings colour blue || fail "no space"
+shoal 1 queue push thumbnails 1 || fail "no queue"
 put 2 cwd/local second/file || fail "put into the second swarm"
 
 # Unlike the commands, a gateway stores control characters as they are.
@@ -46,7 +48,7 @@ done
 
 cd cwd || exit 1
 for shell in ${SHELLS:-bash zsh fish}; do
-    expect 0 "$shell completes stored names" env HOME="$work" XDG_CONFIG_HOME="$work" XDG_DATA_HOME="$work" \
+    expect 0 "$shell completes operands" env HOME="$work" XDG_CONFIG_HOME="$work" XDG_DATA_HOME="$work" \
         SHOAL_DATA="$work/1" PATH="$work/bin:$PATH" TERM=xterm LC_ALL=C.UTF-8 \
         python3 "$e2e/shell_terminal.py" "$shell" "$reference" "$(pid_of 1)"
 done
