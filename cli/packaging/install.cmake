@@ -28,8 +28,9 @@ shoal_gateway_unit(etcd "etcd gateway")
 
 # `shoal setup` looks for these templates in ../share/shoal, relative to the program.
 install(FILES ${units} ${configurations} DESTINATION share/shoal)
-# systemd finds user units below /usr and /usr/local, so this one needs no setup.
+# systemd finds user units below /usr and /usr/local, so these need no setup.
 install(FILES ${packaging}/shoal-sync@.service DESTINATION lib/systemd/user)
+install(FILES ${packaging}/shoal-user.service DESTINATION lib/systemd/user RENAME shoal.service)
 
 file(GLOB manual CONFIGURE_DEPENDS cli/manual/*)
 set(other_docs README.md CHANGELOG.md crypto/TRUST.md node/base/METRICS.md)

@@ -135,6 +135,16 @@ unit_has shoal StatusText "$(sed -n 's/^Node 1 \(of swarm [0-9a-f]*\).*/node 1 \
     fail "the sandboxed node does not find the machine's address"
 put_and_get "tarball"
 
+power_off
+quietly "installing logind's packages" in_tree "$root" 'apt-get update; apt-get install -y --no-install-recommends dbus libpam-systemd'
+boot
+as_root 'systemctl disable --now shoal; useradd -m carol; loginctl enable-linger carol'
+expect 0 "a user enables the user unit" as_user carol \
+    'shoal init --arcs 1; systemctl --user enable --now shoal; echo text | shoal put - kept'
+power_off
+boot
+wait_for 60 "the user's node starts without a login" as_root 'shoal cat -d /home/carol/.local/share/shoal kept'
+
 # --- the package ----------------------------------------------------------------------------------------------------
 
 new_machine
@@ -184,6 +194,7 @@ expect 0 "the sandboxed dashboard accepts a token" as_root "bash -c 'exec 3<>/de
     grep -q verdict <&3'"
 expect 0 "the dashboard stops" as_root 'systemctl stop shoal-web'
 unit_has shoal-web Result success || fail "the dashboard does not stop cleanly"
+[ -s "$root/usr/lib/systemd/user/shoal.service" ] || fail "the package lacks the user unit of a node"
 [ -s "$root/usr/lib/systemd/user/shoal-sync@.service" ] || fail "the package lacks the user unit of a two-way sync"
 expect 0 "the timer of a backup starts" as_root 'install -d -o alice /srv/backup
     echo BACKUP_OPTIONS=--keep 30 /srv/backup/swarm >/etc/shoal/backup-alice.conf

@@ -7,11 +7,12 @@ cli=$e2e/../../cli
 units=$cli/packaging
 
 command -v systemd-analyze >/dev/null || skip 'systemd-analyze is not installed'
-for unit in shoal-sync@.service shoal-backup@.service shoal-backup@.timer; do
+for unit in shoal-user.service shoal-sync@.service shoal-backup@.service shoal-backup@.timer; do
     sed 's|^ExecStart=[^ ]*shoal |ExecStart=/bin/true |' "$units/$unit" >"$unit" # The program must exist.
 done
 # A wrong setting is only a warning.
-expect 0 "systemd loads the units" systemd-analyze verify --man=no ./shoal-backup@.service ./shoal-backup@.timer ./shoal-sync@.service
+expect 0 "systemd loads the units" systemd-analyze verify --man=no ./shoal-backup@.service ./shoal-backup@.timer ./shoal-sync@.service \
+    ./shoal-user.service
 ! grep -h shoal- "$work/stdout" "$work/stderr" || fail "systemd warns of a unit"
 
 expand() { # UNIT_FILE INSTANCE [ENVIRONMENT_FILE]: the file "words" gets the arguments
