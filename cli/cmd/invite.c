@@ -1,6 +1,7 @@
 /* shoal invite: creates, lists and revokes the tickets with which nodes join and clients log in. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
@@ -9,6 +10,7 @@
 #include "cli/term/options.h"
 #include "cli/term/rights_args.h"
 #include "crypto/errors.h"
+#include "crypto/ticket.h"
 
 #define DAY_MS ((uint64_t)86400000)
 #define EXPIRES_MAX_MS (30 * DAY_MS)
@@ -98,7 +100,22 @@ static int revoke_ticket(struct shoal *shoal, const char *start) {
     return CLI_DONE;
 }
 
-static int create_ticket(struct shoal *shoal, const struct invite *invite) {
+/* A ticket that goes to a file or a pipe stays off the screen. */
+static void print_use(const struct cli_args *args, const char *text) {
+    char expiry[FORMAT_TIME_MAX];
+    struct ticket ticket;
+    if (isatty(STDERR_FILENO) != 1 || ticket_decode(text, strlen(text), &ticket) != 0) {
+        return;
+    }
+    const char *command = args->dir_is_of_system ? "sudo shoal setup --join" : "shoal node --join";
+    format_time(ticket.expires_ms, expiry);
+    cli_note("the ticket expires at %s. To use it, run this on the other machine:", expiry);
+    fprintf(stderr, "    %s %s\n", ticket.for_client ? "shoal login" : command,
+            isatty(STDOUT_FILENO) == 1 ? text : "TICKET");
+    ticket_release(&ticket);
+}
+
+static int create_ticket(const struct cli_args *args, struct shoal *shoal, const struct invite *invite) {
     const char *ticket;
     struct shoal_op *op = shoal_invite(shoal, &invite->rights.options);
     int rc = shoal_invite_result(op, &ticket);
@@ -108,6 +125,7 @@ static int create_ticket(struct shoal *shoal, const struct invite *invite) {
     }
     rights_note_default_bucket(&invite->rights);
     puts(ticket);
+    print_use(args, ticket);
     return CLI_DONE;
 }
 
@@ -148,7 +166,7 @@ static int invite_run(struct cli_args *args) {
     } else if (invite.revoke) {
         exit_code = revoke_ticket(shoal, invite.revoke);
     } else {
-        exit_code = create_ticket(shoal, &invite);
+        exit_code = create_ticket(args, shoal, &invite);
     }
     shoal_close(shoal);
     if (exit_code != CLI_DONE) {
@@ -205,7 +223,8 @@ const struct cli_command command_invite = {
         "Prints a new ticket. Anyone who has the ticket can join the swarm, so treat it like a password. It\n"
         "lists up to five members, and any of them can admit the new node. A node that is admitted but does\n"
         "not come up within an hour needs a new ticket and an empty directory. 'shoal remove' revokes the\n"
-        "tickets that the removed node created.\n\n"
+        "tickets that the removed node created. On a terminal, standard error shows the expiry, and the\n"
+        "command to run on the other machine.\n\n"
         "A client ticket admits no node. Revoking it does not affect the clients that have already logged\n"
         "in; see 'shoal client revoke'.\n\n"
         "Examples:\n\n"

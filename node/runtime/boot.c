@@ -330,8 +330,9 @@ static void boot_empty(struct node *n) {
 static void boot_member(struct node *n, const struct boot_load *load, const struct member *self) {
     if (n->params.join && memcmp(n->ticket.swarm, load->row.settings.swarm, SWARM_ID_SIZE) != 0) {
         report_failed(&n->report, ERR_EXISTS,
-                      "this directory and the ticket belong to different swarms; start without the ticket, or join "
-                      "with an empty directory");
+                      "this directory and the ticket belong to different swarms. To join, rename the directory, "
+                      "which keeps its data, and repeat the command; or give a new directory with -d. To continue the "
+                      "directory's own swarm, omit the ticket");
         return;
     }
     if (!check_parts(n, load)) {
