@@ -29,9 +29,9 @@ void node_list_append(struct node_list *list, uint32_t node) {
     list->count++;
 }
 
-void phrase_nodes(char text[PHRASE_SIZE], struct node_list list) {
+void phrase_numbers(char text[PHRASE_SIZE], const char *noun, struct node_list list) {
     uint32_t named = list.count <= PHRASE_NODES_MAX ? list.count : PHRASE_NODES_MAX - 1;
-    phrase_plural(text, list.count, "node", "nodes");
+    phrase_add(text, "%s%s", noun, list.count == 1 ? "" : "s");
     for (uint32_t i = 0; i < named; i++) {
         if (i > 0) {
             phrase_add(text, i + 1 == list.count ? " and" : ",");
@@ -41,6 +41,10 @@ void phrase_nodes(char text[PHRASE_SIZE], struct node_list list) {
     if (named < list.count) {
         phrase_add(text, " and %" PRIu32 " others", list.count - named);
     }
+}
+
+void phrase_nodes(char text[PHRASE_SIZE], struct node_list list) {
+    phrase_numbers(text, "node", list);
 }
 
 void phrase_size(char text[PHRASE_SIZE], uint64_t bytes) {

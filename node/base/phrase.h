@@ -18,7 +18,8 @@ void phrase_add(char text[PHRASE_SIZE], const char *format, ...) __attribute__((
 void phrase_plural(char text[PHRASE_SIZE], uint64_t count, const char *one, const char *many);
 /* "node 5", "nodes 4 and 5", "nodes 1, 2, 3 and 17 others" */
 void phrase_nodes(char text[PHRASE_SIZE], struct node_list list);
-void phrase_size(char text[PHRASE_SIZE], uint64_t bytes); /* "512 B", "1.5 GiB" */
-void phrase_span(char text[PHRASE_SIZE], uint64_t ms);    /* at least "1 s" */
+void phrase_numbers(char text[PHRASE_SIZE], const char *noun, struct node_list list); /* likewise, with another noun */
+void phrase_size(char text[PHRASE_SIZE], uint64_t bytes);                             /* "512 B", "1.5 GiB" */
+void phrase_span(char text[PHRASE_SIZE], uint64_t ms);                                /* at least "1 s" */
 
 #endif

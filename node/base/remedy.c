@@ -18,6 +18,7 @@
     ". If a machine has died, move its disks (operations.md, \"Replace a dead machine\"). Only if they are " \
     "permanently lost, "
 #define REMOVE_LOST ", then 'shoal remove' the lost {one|ones}; a removal alone accepts the lower tolerance"
+#define RAISE_LIMIT "raise any limit with 'shoal set NODE capacity=SIZE'"
 #define SEE_OLD_COPY "(rescue-rollback.md, \"A node on an old copy\")"
 #define SEE_RETURN "(rescue-return.md, \"When a lost node returns\")"
 #define IF_LOST_RESCUE MOVE_DISKS "{rescue}"
@@ -48,7 +49,7 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_START_OTHERS] = "check that they are running and that this machine's network works; they may continue "
                             "without this node" IF_LOST_RESCUE,
     [REMEDY_START_RELAYS] =
-        "check this machine's network, and start {nodes}, through which the nodes behind NAT connect",
+        "check this machine's network, and start {nodes}, through which the others connect; or open {text}",
     [REMEDY_START_SHARD_HOLDERS] =
         "start the nodes that are down, and keep their disks: the missing shards may exist only there",
     [REMEDY_START_OR_AWAIT_OUT] = "check that {it is|they are} running and reachable; otherwise {it|the first} is "
@@ -68,12 +69,12 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_START_OR_REMOVE_WITNESS] =
         "start {nodes}, or remove it now with 'shoal remove': only then does {others} vote as the witness",
     [REMEDY_START_OR_READDRESS] =
-        "check that {nodes} {is|are} running; if {its address has|their addresses have} changed, stop this node, run "
+        "check that {nodes} {is|are} running and reachable; if {it has|they have} moved, stop this node, run "
         "'shoal rescue --peer NODE=HOST:PORT', and start it" IF_LOST_RESCUE,
     [REMEDY_START_OR_VOUCH] =
         "start {nodes}; or run 'shoal vouch' on {others}, but only if the node last served from this directory, or "
-        "this is a copy of that one made afterwards, and no other will ever run. An old copy that the swarm refused "
-        "throughout has not served",
+        "this is a copy of that one made afterwards, and no other will ever run. A start that the swarm rejected does "
+        "not count",
     [REMEDY_START_OR_FIND_ORIGINAL] =
         "start {nodes}, or look for the original directory of {others}, such as on a dead machine's disk: stop and "
         "keep the copy, and start the original " SEE_OLD_COPY ". Only if both are impossible, {rescue}",
@@ -94,7 +95,7 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_RESTORE_STATE] = "if the disk is full, free as much space as meta/ takes; otherwise restore the original "
                              "meta/data.mdb, or a backup",
     [REMEDY_REPLACE_UNREADABLE] = RECOVER_FILES,
-    [REMEDY_REPLACE_LOST] = RECOVER_FILES "; if a node has a damaged-N.mdb under chunks/, restart it first",
+    [REMEDY_REPLACE_LOST] = "restart any node that has a damaged-N.mdb under chunks/; " RECOVER_FILES,
 
     [REMEDY_YIELD] = "run 'shoal yield' on the side whose history should end, which deletes nothing: on {others} of "
                      "this side, or on {|one of }{nodes} " SEE_RETURN,
@@ -137,8 +138,9 @@ static const char *const templates[REMEDY_KINDS] = {
 
     [REMEDY_REMOVE_IF_GONE] = "run 'shoal remove {number}' if it will not return",
     [REMEDY_CANCEL_JOIN] = "run 'shoal remove {number}' to cancel the join",
-    [REMEDY_PURGE_OR_ADD_NODE] = "see 'shoal status'; unless other programs took the space, remove files with 'shoal "
-                                 "rm --now', or add the nodes that it advises",
+    [REMEDY_PURGE_OR_ADD_NODE] =
+        "see 'shoal status'; unless other programs took the space, raise a capacity, remove files with 'shoal "
+        "rm --now', or add the nodes that it advises",
     [REMEDY_START_OR_PURGE] = "start the node that 'shoal status' names, or remove files with 'shoal rm --now'",
     [REMEDY_RESTORE_FILE] = "if 'shoal lost' lists the file, try 'shoal reclaim OLD_DIR...' with any old disks; or "
                             "repair it with 'shoal restore BACKUP NAME'",
@@ -156,24 +158,24 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_WATCH_DISK] =
         "'shoal scrub --now' there, and then 'shoal lost', show whether any remains. Deleting a "
         "node's files also causes this; without such a cause, replace the disk after more than one error",
-    [REMEDY_REMOVE_FILES] = "free some space with 'shoal rm --now', raise the limit with 'shoal set NODE "
-                            "capacity=SIZE', or add {new nodes}",
-    [REMEDY_REMOVE_FILES_UNDER] = "free some space under {text} on {nodes} with 'shoal rm --now', raise the limit with "
-                                  "'shoal set NODE capacity=SIZE', or add {new nodes}",
+    [REMEDY_REMOVE_FILES] = RAISE_LIMIT ", free some space with 'shoal rm --now', or add {new nodes}",
+    [REMEDY_REMOVE_FILES_UNDER] =
+        RAISE_LIMIT ", free some space under {text} on {nodes} with 'shoal rm --now', or add {new nodes}",
     [REMEDY_FREE_FILE_SYSTEM] = "free some space under {text} on {nodes}: delete other programs' files there, or "
                                 "enlarge the file system; until then, the node cannot even remove files",
-    [REMEDY_ADD_SPACE] =
-        "free some space, enlarge the disk, raise the limit with 'shoal set NODE capacity=SIZE', or add {new nodes}",
+    [REMEDY_ADD_SPACE] = RAISE_LIMIT ", free some space, enlarge the disk, or add {new nodes}",
     [REMEDY_ADD_METADATA_SPACE] = "free some space on that file system, enlarge it, or remove small files",
-    [REMEDY_ADD_CAPACITY] = "add a node, raise a capacity or remove files",
-    [REMEDY_ENLARGE_NODE] = "free or enlarge its disk, add a larger node, or, if two other hosts keep data, run 'shoal "
-                            "set NODE role=witness'",
+    [REMEDY_ADD_CAPACITY] = "raise a capacity, remove files or add a node",
+    [REMEDY_ENLARGE_NODE] =
+        "raise its capacity, free or enlarge its disk, add a larger node, or, if two other hosts keep data, run 'shoal "
+        "set NODE role=witness'",
 
     [REMEDY_ADD_NODES] = "add {number} more; 'shoal invite' creates a ticket",
-    [REMEDY_ADD_STEADY_NODE] = "add a steady node, or run 'shoal set NODE role=steady'",
-    [REMEDY_ADD_RELAY] = "add a second node that the others can reach",
-    [REMEDY_ADD_HOSTS] = "add nodes on other machines; if these are separate machines with one machine id, start each "
-                         "node with --host NAME",
+    [REMEDY_ADD_STEADY_NODE] = "run 'shoal set NODE role=steady' for a machine that stays on, or add a steady node",
+    [REMEDY_OPEN_PORTS] =
+        "open {text}; behind NAT, forward a port and use --advertise, or add a node that the others can reach",
+    [REMEDY_ADD_HOSTS] = "if these are separate machines with one machine id, start each node with --host NAME; "
+                         "otherwise add nodes on other machines",
     [REMEDY_NAME_HOST] = "restart the nodes of that machine, one at a time, with the same --host NAME",
     [REMEDY_ADD_ZONES] = "to survive the loss of a zone, use at least three zones of similar capacity",
     [REMEDY_SET_PART_TIME] = "if that is normal for this machine, run 'shoal set NODE role=part-time'",

@@ -107,7 +107,7 @@ enum remedy_kind {
     /* The shape of the swarm */
     REMEDY_ADD_NODES,
     REMEDY_ADD_STEADY_NODE,
-    REMEDY_ADD_RELAY,
+    REMEDY_OPEN_PORTS,
     REMEDY_ADD_HOSTS,
     REMEDY_NAME_HOST,
     REMEDY_ADD_ZONES,
@@ -135,6 +135,8 @@ struct remedy {
     const char *text; /* borrowed */
     bool in_place;    /* {rescue} needs no stop of the swarm */
 };
+
+#define REMEDY_SOME_PORT "the port of another node" /* the `text` of a remedy that knows no closed port */
 
 /* The sentence, in which {node}, {nodes}, {others}, {number}, {span} and {text} stand for the fields. {ONE|MANY}
  * depends on the number of `nodes`, and {new nodes} stands for `number` of them. */

@@ -538,7 +538,7 @@ static void check_decoding(struct bucket_work *w, const struct files_bucket *buc
 
     (void)snprintf(remedy, sizeof(remedy),
                    "decoding needs about %" PRIu64 " MiB on node %" PRIu32 ", which has %" PRIu64
-                   " MiB to spare; add a node, raise a capacity or remove files first",
+                   " MiB to spare; first raise a capacity, remove files or add a node",
                    (shortage.growth_bytes + MIB - 1) / MIB, shortage.node, shortage.free_bytes / MIB);
     fail(w, ERR_NO_SPACE, remedy);
 }

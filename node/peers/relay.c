@@ -181,7 +181,7 @@ static bool has_slot(const struct peer *caller, enum lane lane) {
     p->params.metrics->relay_circuits_refused++;
     log_event(p->params.log, LOG_LIMIT, LOG_FIELDS({"node", caller->node}),
               "refused to relay for node %" PRIu32 ", which has %" PRIu32 " of this node's %zu circuits (limit %d); "
-              "add a reachable node to share the load",
+              "to share the load, open the port of another node, or add a reachable one",
               caller->node, caller->circuit_count, count, PEERS_CIRCUITS_MAX);
     return false;
 }

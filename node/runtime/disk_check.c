@@ -24,8 +24,8 @@ static void note_full(struct node *n) {
     } else if (full && !n->disks.full) {
         log_event(n->params.log, LOG_DISK, NULL,
                   "disk full, or capacity, quota or file size limit reached, at %" PRIu64
-                  " MiB used: this node accepts no more data in %s, and its replicas may become incomplete; free some "
-                  "space there, raise the capacity with 'shoal set', or add the nodes that 'shoal status' advises",
+                  " MiB used: this node accepts no more data in %s, and its replicas may become incomplete; raise any "
+                  "limit with 'shoal set', free some space there, or add the nodes that 'shoal status' advises",
                   disk_used_bytes(n->params.disk) >> 20, stores.names[0] != '\0' ? stores.names : "its directory");
     } else if (n->disks.full && !full) {
         log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL, "the disk has free space again");
@@ -43,8 +43,8 @@ static void note_space(struct node *n) {
     const bool lost = n->disks.lost[DISK_LOG] || n->disks.lost[DISK_META] || n->disks.lost[DISK_CHUNKS];
     if (low && !n->disks.low && !n->disks.full && !lost) {
         log_event_as(n->params.log, LOG_DISK, LOG_WARNING, LOG_FIELDS({"usable_bytes", space.usable_bytes}),
-                     "only %" PRIu64 " MiB more fit on this node; free some space, enlarge the disk, or add the nodes "
-                     "that 'shoal status' advises",
+                     "only %" PRIu64 " MiB more fit on this node; raise any limit with 'shoal set', free some space, "
+                     "enlarge the disk, or add the nodes that 'shoal status' advises",
                      space.usable_bytes >> 20);
     }
     if (space.outgrown && !n->disks.outgrown) {

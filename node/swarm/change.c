@@ -221,14 +221,14 @@ static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, s
         finish(c, ERR_NO_SPACE,
                "coded files must first be decoded or recoded, and node %" PRIu32 " would then hold about %" PRIu64
                " MiB, but may fill only %" PRIu64 " of its %" PRIu64
-               " MiB; add a node, raise a capacity or remove files first",
+               " MiB; first raise a capacity, remove files or add a node",
                out->too_small, out->needed_bytes / MIB, out->usable_bytes / MIB, out->capacity / MIB);
         return false;
     }
     finish(c, ERR_NO_SPACE,
            "the %snodes have too little free space for the stored data: node %" PRIu32 " would hold about %" PRIu64
            " MiB, but may fill only %" PRIu64 " of its %" PRIu64
-           " MiB; add a node, raise a capacity or remove files first",
+           " MiB; first raise a capacity, remove files or add a node",
            leaving ? "remaining " : "", out->too_small, out->needed_bytes / MIB, out->usable_bytes / MIB,
            out->capacity / MIB);
     return false;
@@ -574,10 +574,10 @@ static void decide(struct change *c) {
 
     const uint32_t dependants = count_relay_dependants(c);
     if (dependants > 0) {
-        finish(c, ERR_REFUSED,
-               "%s is the only relay, and %" PRIu32 " nodes cannot reach each other without "
-               "it; start or add another reachable node first",
-               c->subject, dependants);
+        char remedy[PHRASE_SIZE] = "";
+        nat_advise(c->roster, remedy);
+        finish(c, ERR_REFUSED, "%s is the only relay, and %" PRIu32 " nodes cannot reach each other without it; %s",
+               c->subject, dependants, remedy);
         return;
     }
 

@@ -157,6 +157,11 @@ static bool relays_now(const struct client_member *member) {
     return can_relay(member) && member->alive;
 }
 
+static const char *closed_ports(const struct swarm_seen *s) {
+    const struct fact *closed = facts_find(s->facts, FACT_CLOSED_PORTS, 0);
+    return closed ? closed->text : REMEDY_SOME_PORT;
+}
+
 static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
     if (count_members(s, is_behind_nat) < 2 || count_members(s, can_relay) == 0) {
         return false;
@@ -165,7 +170,8 @@ static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struc
         return false;
     }
     phrase_add(out->problem, "%sno relay is reachable", lead);
-    out->advice = (struct remedy){.kind = REMEDY_START_RELAYS, .nodes = list_members(s, can_relay)};
+    out->advice =
+        (struct remedy){.kind = REMEDY_START_RELAYS, .nodes = list_members(s, can_relay), .text = closed_ports(s)};
     return true;
 }
 
@@ -330,13 +336,14 @@ static bool reason_lost_chunks(const struct swarm_seen *s, struct verdict_reason
 }
 
 static bool reason_only_relay(const struct swarm_seen *s, struct verdict_reason *out) {
-    uint32_t behind_nat = count_members(s, is_behind_nat);
-    if (behind_nat < 2 || count_members(s, relays_now) != 1) {
+    if (count_members(s, is_behind_nat) < 2 || count_members(s, relays_now) != 1) {
         return false;
     }
+    add_nodes(out->problem, s, is_behind_nat);
+    phrase_add(out->problem, " are behind a firewall or NAT, so ");
     add_nodes(out->problem, s, relays_now);
-    phrase_add(out->problem, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
-               behind_nat);
+    phrase_add(out->problem, " is their only relay, and they cannot reach each other without it");
+    out->advice.text = closed_ports(s);
     return true;
 }
 
@@ -876,7 +883,7 @@ static const struct verdict_row {
      .many = " are draining",
      .remedy = REMEDY_AWAIT_DRAIN},
     {.name = "out", .state = VERDICT_OK, .describe = verdict_reason_out, .remedy = REMEDY_START_OR_REMOVE},
-    {.name = "relay", .state = VERDICT_OK, .describe = reason_only_relay, .remedy = REMEDY_ADD_RELAY},
+    {.name = "relay", .state = VERDICT_OK, .describe = reason_only_relay, .remedy = REMEDY_OPEN_PORTS},
     {.name = "mended",
      .state = VERDICT_OK,
      .is = had_corruption,

@@ -66,7 +66,8 @@
     X(LOST_RULES, "`node` leads the arc of the S3 configuration, which is known to lack rows")                     \
     X(VERDICT, "`node` has seen a problem for `value` ms; `other` is an enum swarm_health, and `text` the reason") \
     X(BROKEN_LINK, "the link from `node` to `other` is unstable, and has lost large messages for `value` ms")      \
-    X(STALLED, "`node` has the enum stall_cause `value`, as `text` states, and goes out in `other` ms")
+    X(STALLED, "`node` has the enum stall_cause `value`, as `text` states, and goes out in `other` ms")            \
+    X(CLOSED_PORTS, "`text` names the members that `node` knows to refuse connections, and their ports")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

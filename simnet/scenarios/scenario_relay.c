@@ -459,6 +459,8 @@ void scenario_relay_needed(struct script *s) {
     script_require(s, !is_listed_behind_nat(d, 2), "node 2 keeps its address");
     for (uint32_t host = 1; host <= 4; host++) {
         script_expect(s, needed_nodes(d, host) == HOST(1), "node %" PRIu32 " can spare the only relay", host);
+        script_expect(s, d->response->fact_kinds >> FACT_CLOSED_PORTS % 64 & 1, "node %" PRIu32 " names no closed port",
+                      host);
         script_expect(s, fixture_member(d, host, CLIENT_MAY_STOP, 1, false) == ERR_REFUSED, "the only relay may stop");
     }
     script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 1, false) == ERR_REFUSED, "the only relay is drained");

@@ -170,7 +170,7 @@ expect 7 'lost lists them' shoal 21 lost
 grep -q 'needs no command' "$work/stderr" || fail 'lost does not explain the removed file of a file system'
 grep -q ' secret/salaries$' "$work/stdout" || fail "lost does not decrypt: $(cat "$work/stdout")"
 expect 7 'status reports them' shoal 21 status
-grep -q "restore --lost BACKUP.*shoal undo.*shoal rm --now.*restart it first" "$work/stdout" ||
+grep -q "restart any node.*restore --lost BACKUP.*shoal undo.*shoal rm --now" "$work/stdout" ||
     fail "its advice: $(cat "$work/stdout")"
 
 expect 0 '--l still means --list' "$SHOAL" restore --l "$work/backup"

@@ -103,8 +103,8 @@ static int take_reply(struct roster *r, const struct join_reply *reply) {
 /* The node keeps announcing its local address, so that peers find a direct path if one appears. */
 static void join_behind_nat(struct roster *r) {
     log_event_as(r->params.log, LOG_RELAY, LOG_WARNING, NULL,
-                 "no member can connect to this node at %s; continuing as a node behind NAT, which opens all "
-                 "connections itself and may need a relay. For direct connections, open or forward the port",
+                 "no member can connect to this node at %s: open that port in the firewall, or forward it. Until "
+                 "then, continuing as a node behind NAT, which opens all connections itself and may need a relay",
                  r->own.addr);
     r->joining.behind_nat = true;
     r->joining.walk = (struct ticket_walk){0};

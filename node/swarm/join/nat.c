@@ -2,6 +2,8 @@
 #include "node/swarm/join/nat_internal.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "crypto/minmax.h"
 
@@ -157,4 +159,70 @@ uint32_t nat_reported_dependants(const struct roster *r, const struct facts *fac
         }
     }
     return relays.count > 0 ? relays.dependants : 0;
+}
+
+/* ---- closed ports ---- */
+
+/* Returns the address at which the member waits in vain for some connections, or "". A firewall looks like NAT, and a
+ * node that has detected either still announces its address. A relayed session shows that both ends are closed. */
+static const char *closed_address(const struct roster *r, const struct member *row) {
+    struct peers_connection connection;
+    if (row->node == r->swarm.self) {
+        return member_behind_nat(row) || find_used_relay(r) != 0 ? r->own.addr : "";
+    }
+    if (row->state == MEMBER_GONE || !peers_connection_to(r->params.peers, row->node, &connection)) {
+        return "";
+    }
+    if (member_behind_nat(row)) {
+        return connection.is->announced.addr;
+    }
+    return connection.open && connection.path != PATH_DIRECT ? row->addr : "";
+}
+
+/* "TCP port 7440 on nodes 2 and 3", "TCP ports 7441 and 7442 on nodes 2 and 3". Returns false if there is none. */
+static bool name_closed_ports(const struct roster *r, char text[PHRASE_SIZE]) {
+    struct node_list nodes = {0}, ports = {0};
+    bool is_one_port = true;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        const char *colon = strrchr(closed_address(r, row), ':');
+        if (!colon) {
+            continue;
+        }
+        const uint16_t port = (uint16_t)strtoul(colon + 1, NULL, 10);
+        node_list_append(&nodes, row->node);
+        node_list_append(&ports, port);
+        is_one_port &= port == ports.first[0];
+    }
+    if (nodes.count == 0) {
+        return false;
+    }
+
+    ports.count = is_one_port ? 1 : ports.count;
+    phrase_numbers(text, "TCP port", ports);
+    phrase_add(text, " on ");
+    phrase_nodes(text, nodes);
+    return true;
+}
+
+void nat_add_closed_ports(const struct roster *r, struct facts *out) {
+    struct fact fact = {.kind = FACT_CLOSED_PORTS, .node = r->swarm.self};
+    char ports[PHRASE_SIZE] = "";
+    if (name_closed_ports(r, ports)) {
+        fact_set_text(&fact, ports);
+        facts_add(out, &fact);
+    }
+}
+
+void nat_advise(const struct roster *r, char text[PHRASE_SIZE]) {
+    char ports[PHRASE_SIZE] = "";
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (row->state == MEMBER_UP && !member_behind_nat(row) && !peers_alive(r->params.peers, row->node)) {
+            remedy_print(text, (struct remedy){.kind = REMEDY_START_FIRST, .nodes = {1, {row->node}}});
+            return;
+        }
+    }
+    const bool are_known = name_closed_ports(r, ports);
+    remedy_print(text, (struct remedy){.kind = REMEDY_OPEN_PORTS, .text = are_known ? ports : REMEDY_SOME_PORT});
 }

@@ -13,6 +13,11 @@ bool nat_check_own(struct roster *r);
  * two. */
 uint32_t nat_dependants(const struct roster *r, struct member_domain about);
 
+/* Adds a FACT_CLOSED_PORTS, if there are any. */
+void nat_add_closed_ports(const struct roster *r, struct facts *out);
+/* Appends the remedy for a swarm that depends on one relay. */
+void nat_advise(const struct roster *r, char text[PHRASE_SIZE]);
+
 #define NAT_RELAYS_MAX 8 /* that one node reports */
 
 /* The table does not show a published address that works only within a LAN, or a broken path. Each node with a relayed

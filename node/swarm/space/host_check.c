@@ -45,7 +45,7 @@ static void hosts_gathered(void *ctx, struct facts *facts) {
     } else if (r->host_check.short_node == 0) {
         log_event_as(r->params.log, LOG_UPGRADE, LOG_WARNING, LOG_FIELDS({"node", node}),
                      "replicas are not moved to separate hosts yet, because node %" PRIu32
-                     " has too little space; add a node, raise a capacity or remove files",
+                     " has too little space; raise a capacity, remove files or add a node",
                      node);
     }
     r->host_check.short_node = node;

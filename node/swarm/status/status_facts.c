@@ -214,14 +214,10 @@ static fact_source *const own_sources[] = {add_usable,
                                            rivals_add_facts,
                                            overdue_add_facts};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
-static fact_source *const view_sources[] = {add_contact,
-                                            add_refused_peers,
-                                            add_refusing_peers,
-                                            add_foreign_peers,
-                                            replica_count_add_facts,
-                                            forecast_add_zone_loss,
-                                            forecast_add_small_disks,
-                                            advice_add_facts};
+static fact_source *const view_sources[] = {
+    add_contact,          add_refused_peers,       add_refusing_peers,     add_foreign_peers,
+    nat_add_closed_ports, replica_count_add_facts, forecast_add_zone_loss, forecast_add_small_disks,
+    advice_add_facts};
 
 static void add_own(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < COUNT_OF(own_sources); i++) {

@@ -324,7 +324,8 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
         phrase_add(text, "node %" PRIu32 " cannot hold its share: ", small);
         remedy_print(text, (struct remedy){.kind = REMEDY_ENLARGE_NODE});
     } else if (faults.full != 0) {
-        phrase_add(text, "node %" PRIu32 " has a full disk: free some space on it, or add nodes", faults.full);
+        phrase_add(text, "node %" PRIu32 " has a full disk: ", faults.full);
+        remedy_print(text, (struct remedy){.kind = REMEDY_ADD_CAPACITY});
     } else if (faults.unreachable != 0) {
         remedy_print(text, (struct remedy){.kind = REMEDY_START_FIRST, .nodes = {1, {faults.unreachable}}});
     } else if (about.kind != DOMAIN_NODE) {
@@ -332,7 +333,7 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
                    about.kind == DOMAIN_HOST ? "hosts" : "zones");
     } else if (about.node == 0 && list_relays(r, relays) == 1) {
         phrase_add(text, "node %" PRIu32 " is the only relay: ", relays[0]);
-        remedy_print(text, (struct remedy){.kind = REMEDY_ADD_RELAY});
+        nat_advise(r, text);
     } else {
         remedy_print(text, (struct remedy){.kind = REMEDY_AWAIT_PLACEMENT});
     }
@@ -409,7 +410,8 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
         remedy_print(remedy,
                      (struct remedy){.kind = REMEDY_RESCUE, .in_place = facts_find(facts, FACT_RESCUE, 0) != NULL});
     } else if (has_spare_replicas) {
-        phrase_add(remedy, "some nodes depend on one relay: open the port of a second node to all others");
+        phrase_add(remedy, "some nodes depend on one relay: ");
+        nat_advise(r, remedy);
     } else if (stalled && (unreachable == 0 || facts_find(facts, FACT_STALLED, unreachable))) {
         phrase_add(remedy, "%s: ", stalled->text);
         remedy_print(remedy, remedy_of_stall(stalled->value, stalled->node));

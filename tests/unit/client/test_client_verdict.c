@@ -142,8 +142,8 @@ static const struct situation situations[] = {
      "degraded: all 64 arcs have 2 of 3 replicas\n"
      "degraded: node 3 runs on files that were deleted or replaced; read the node's log before you stop it\n"
      "degraded: node 2 has a disk that does not respond; check the disk, and restart the node when the disk works\n"
-     "degraded: nodes 1 and 4 have full disks; free some space with 'shoal rm --now', raise the limit with 'shoal set "
-     "NODE capacity=SIZE', "
+     "degraded: nodes 1 and 4 have full disks; raise any limit with 'shoal set NODE capacity=SIZE', free some space "
+     "with 'shoal rm --now', "
      "or add a node\n"},
     {"clocks",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}, .clocks_differ_ms = 7200000),
@@ -220,7 +220,8 @@ TEST(the_only_relay_is_a_note_and_its_loss_a_cause) {
     struct fact alone = {.kind = FACT_NO_CONTACT, .node = 2};
     (void)state;
     expect_first_reason(working, 0, (struct facts){0}, VERDICT_OK,
-                        "node 1 is the only relay: the 2 nodes behind NAT cannot reach each other without it");
+                        "nodes 2 and 3 are behind a firewall or NAT, so node 1 is their only relay, and they cannot "
+                        "reach each other without it");
     expect_first_reason(cut, 64, (struct facts){&alone, 1, 1, 0}, VERDICT_UNAVAILABLE,
                         "all 64 arcs have had no leader for 1 s, because no relay is reachable");
 }
@@ -348,6 +349,16 @@ TEST(every_remedy_fits_with_its_longest_fields) {
     }
 }
 
+TEST(no_remedy_advises_a_new_node_before_a_change_of_the_present_ones) {
+    static const char *const cheap[] = {"capacity", "open ", "--host", "role=steady", "start ", "check "};
+    for (enum remedy_kind kind = REMEDY_NONE + 1; kind < REMEDY_KINDS; kind++) {
+        const char *text = remedy_template(kind), *addition = strstr(text, "add ");
+        for (size_t i = 0; addition && i < COUNT_OF(cheap); i++) {
+            assert_null(strstr(addition, cheap[i]));
+        }
+    }
+}
+
 TEST(a_withheld_host_is_a_note) {
     struct client_member members[] = {{UP}, {UP}, {UP}};
     struct fact small = {FACT_HOST_TOO_SMALL, 1, .other = 3};
@@ -393,8 +404,8 @@ TEST(a_full_disk_names_the_directories_that_block_removals) {
     struct swarm_verdict verdict;
     (void)state;
     verdict_reach(&status, members, 3, &(struct facts){full, 1, 1, 0}, &verdict);
-    assert_non_null(
-        strstr(verdict.reasons[0].remedy, "under chunks/ on node 1 with 'shoal rm --now', raise the limit"));
+    assert_non_null(strstr(verdict.reasons[0].remedy,
+                           "capacity=SIZE', free some space under chunks/ on node 1 with 'shoal rm --now'"));
     verdict_reach(&status, members, 3, &(struct facts){full, 2, 2, 0}, &verdict);
     assert_non_null(strstr(verdict.reasons[0].remedy, "under log/ on node 3: delete other programs' files"));
 }
