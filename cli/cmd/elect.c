@@ -5,6 +5,7 @@
 #include "cli/coord/lock_command.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/logs.h"
 #include "cli/term/options.h"
 #include "node/base/codec.h"
 #include "node/system/system.h"
@@ -19,11 +20,14 @@ static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_
     }
     char since[FORMAT_TIME_MAX];
     format_time(sys_wall_ms() - ago_ms, since);
+    struct cli_line line;
+    FILE *out = cli_line_begin(&line, stderr);
     if (c->json) {
-        JSON_LINE(stderr, json_text("state", names[state]), json_text("since", since));
+        JSON_LINE(out, json_text("state", names[state]), json_text("since", since));
     } else {
-        fprintf(stderr, "elect %s: %s since %s\n", c->name, names[state], since);
+        fprintf(out, "elect %s: %s since %s\n", c->name, names[state], since);
     }
+    cli_line_end(&line, LOG_NOW);
 }
 
 static int read_holder(const struct cli_value *value) {
@@ -45,6 +49,7 @@ static int elect_run(struct cli_args *args) {
         return args->exit;
     }
     if (args->operand_count > 1) {
+        cli_logs_open();
         return lock_command_run(&c, SHOAL_KIND_ELECTION, report_state);
     }
     return lock_command_list(&c, SHOAL_KIND_ELECTION, c.name);

@@ -3,6 +3,7 @@
 
 #include "cli/gateways/etcd/gateway.h"
 #include "cli/term/connect.h"
+#include "cli/term/logs.h"
 #include "cli/term/options.h"
 #include "crypto/count_of.h"
 
@@ -62,6 +63,7 @@ static int etcd_run(struct cli_args *args) {
     if (read_options(args, &options) == CLI_STOP) {
         return args->exit;
     }
+    cli_logs_open();
     const int exit_code = cli_await_swarm(args, &shoal);
     if (!shoal) {
         return exit_code;

@@ -11,6 +11,7 @@
 #include "cli/bucket/keys.h"
 #include "cli/term/connect.h"
 #include "cli/term/fs_call.h"
+#include "cli/term/logs.h"
 #include "cli/term/options.h"
 #include "crypto/errors.h"
 
@@ -212,7 +213,9 @@ static int mount_run(struct cli_args *args) {
 
     split_source(args->operands[0], params);
     params->directory = args->operands[1];
-    if (!params->foreground) {
+    if (params->foreground) {
+        cli_logs_open();
+    } else {
         make_absolute(args->dir);
     }
     if (c.waits) {

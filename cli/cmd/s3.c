@@ -9,7 +9,9 @@
 #include "cli/gateways/s3/gateway.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
+#include "cli/term/logs.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/system/resources.h"
 #include "node/text/master_key_file.h"
@@ -183,19 +185,12 @@ static int run_gateway(const struct cli_args *args, const struct s3_command *c, 
 }
 
 static int serve(const struct cli_args *args, struct s3_command *c) {
-    FILE *log = NULL;
     struct shoal *shoal;
-    if (c->access_log && strcmp(c->access_log, "-") == 0) {
-        log = stdout;
-    } else if (c->access_log) {
-        log = fopen(c->access_log, "ae");
+    cli_logs_open();
+    if (c->access_log) {
+        TRY(cli_logs_open_access(c->access_log));
+        c->gateway.http.access_log = cli_log_access;
     }
-    if (c->access_log && !log) {
-        cli_error("cannot open the access log %s: %s", c->access_log, strerror(errno));
-        return CLI_FAILED;
-    }
-
-    c->gateway.http.access_log = log;
     c->gateway.http.log = cli_log;
     fit_descriptors(c);
     int exit_code = cli_await_swarm(args, &shoal);
@@ -204,9 +199,6 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
         exit_code = CLI_FAILED;
     } else if (shoal) {
         exit_code = run_gateway(args, c, shoal);
-    }
-    if (log && log != stdout && fclose(log) != 0) {
-        cli_error("cannot write the access log %s: %s", c->access_log, strerror(errno));
     }
     return exit_code;
 }
@@ -286,9 +278,9 @@ const struct cli_command command_s3 = {
                    "GET /_shoal/health returns 200 while the gateway reaches the swarm, and 503 otherwise.\n"
                    "GET /_shoal/metrics returns Prometheus metrics. Neither needs a signature.\n\n"
                    "The variable " S3_KEYS_VARIABLE " may hold the text of the key file instead.\n\n"
-                   "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
-                   "the key file and the certificate. A change of its files also reloads the certificate. A gateway\n"
-                   "waits for a node that is not running.\n",
+                   "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reopens\n"
+                   "the logs, and reloads the key file and the certificate. A change of its files also reloads the\n"
+                   "certificate. A gateway waits for a node that is not running.\n",
     .encryption = SHOAL_ENCRYPTION_READ_ONLY,
     .run = s3_run,
 };

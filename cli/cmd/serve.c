@@ -180,7 +180,7 @@ const struct cli_command command_serve = {
         "status 0 if /readyz succeeds, and with 1 otherwise.\n\n"
         "A gateway that exits is restarted. If the node exits, so does the command, with the node's status.\n"
         "SIGTERM and SIGINT stop the S3 gateway and the dashboard, then the node, and then etcd and DNS.\n"
-        "SIGHUP reloads the certificates and the key file of the S3 gateway.\n",
+        "SIGHUP reopens the logs, and reloads the certificates and the key file of the S3 gateway.\n",
     .opens_dir = true,
     .run = serve_run,
 };

@@ -8,6 +8,7 @@
 #include "cli/gateways/web/origin.h"
 #include "cli/gateways/web/server.h"
 #include "cli/gateways/web/sessions.h"
+#include "cli/term/logs.h"
 #include "crypto/count_of.h"
 
 #define HOSTS_MAX 16
@@ -28,25 +29,13 @@ struct web_command {
 /* ---- subcommands ------------------------------------------------------------------------------------------------ */
 
 static int serve(struct web_command *c, struct shoal *shoal) {
-    FILE *log = NULL;
-    if (c->access_log && strcmp(c->access_log, "-") == 0) {
-        log = stdout;
-    } else if (c->access_log) {
-        log = fopen(c->access_log, "ae");
-    }
-    if (c->access_log && !log) {
-        cli_error("cannot open the access log %s: %s", c->access_log, strerror(errno));
+    if (c->access_log && cli_logs_open_access(c->access_log) != CLI_DONE) {
         shoal_close(shoal);
         return CLI_FAILED;
     }
-    c->server.http.access_log = log;
+    c->server.http.access_log = c->access_log ? cli_log_access : NULL;
     c->server.http.log = cli_log;
-
-    const int exit_code = web_server_run(shoal, &c->server);
-    if (log && log != stdout && fclose(log) != 0) {
-        cli_error("cannot write the access log %s: %s", c->access_log, strerror(errno));
-    }
-    return exit_code;
+    return web_server_run(shoal, &c->server);
 }
 
 static int print_attestation(struct shoal *shoal, const char *before, const char *purpose, uint64_t lifetime_ms) {
@@ -167,6 +156,7 @@ static int web_run(struct cli_args *args) {
 
     int exit_code;
     if (verb->run == serve) {
+        cli_logs_open();
         exit_code = cli_await_swarm(args, &shoal);
     } else {
         exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &shoal);
@@ -219,8 +209,9 @@ const struct cli_command command_web = {
         "decrypted for admins and S3 keys, which can also read the files through an S3 gateway.\n\n"
         "GET /healthz returns 200 while the dashboard reaches a node, and 503 otherwise. GET /metrics\n"
         "returns the metrics of all nodes with a 'node' label.\n\n"
-        "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
-        "the certificate, and so does a change of its files. A gateway waits for a node that is not running.\n",
+        "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reopens\n"
+        "the logs and reloads the certificate. A change of its files also reloads the certificate. A gateway\n"
+        "waits for a node that is not running.\n",
     .encryption = SHOAL_ENCRYPTION_SSE,
     .run = web_run,
 };

@@ -17,6 +17,7 @@
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/json.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/service_removals.h"
@@ -53,12 +54,14 @@ static int fail(const struct registration_params *params, const char *why) {
 }
 
 void registration_print_state(const struct registration_params *params, const char *state) {
+    struct cli_line line;
+    FILE *out = cli_line_begin(&line, stdout);
     if (params->json) {
-        JSON_LINE(stdout, json_text("address", params->address), json_text("state", state));
+        JSON_LINE(out, json_text("address", params->address), json_text("state", state));
     } else {
-        printf("%s %s: %s\n", params->name, params->address, state);
+        fprintf(out, "%s %s: %s\n", params->name, params->address, state);
     }
-    (void)fflush(stdout);
+    cli_line_end(&line, LOG_FIRST);
 }
 
 /* ---- health checks ----------------------------------------------------------------------------------------------- */
@@ -388,6 +391,9 @@ static int check_and_register(struct registration *r) {
 int registration_run(const struct registration_params *params) {
     struct registration r = {.params = params};
     int exit_code = CLI_FAILED;
+    if (params->foreground) {
+        cli_logs_open();
+    }
     if (attach(&r)) {
         exit_code = check_and_register(&r);
     }

@@ -17,6 +17,7 @@
 #include "node/datadir/datadir.h"
 #include "node/datadir/disk_needs.h"
 #include "cli/term/format.h"
+#include "cli/term/logs.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -209,8 +210,8 @@ static int print_result(const struct init *init) {
         JSON_LINE(stdout, json_text("swarm", swarm), json_uint("node", 1), json_text("id", id),
                   json_uint("arcs", 1u << init->bits), json_uint("replicas", init->replicas));
     } else {
-        printf("founded: swarm %.12s in %s, %u arcs, %u replicas; 'shoal node%s' starts its first node\n", swarm,
-               init->dir.path, 1u << init->bits, init->replicas, DIR_OPTION(init->dir.path));
+        cli_print_line(stdout, "founded: swarm %.12s in %s, %u arcs, %u replicas; 'shoal node%s' starts its first node",
+                       swarm, init->dir.path, 1u << init->bits, init->replicas, DIR_OPTION(init->dir.path));
     }
     return cli_finish_output();
 }

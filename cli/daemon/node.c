@@ -4,7 +4,6 @@
  */
 #include <errno.h>
 #include <limits.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +24,7 @@
 #include "cli/term/format.h"
 #include "cli/lib/system_dir.h"
 #include "cli/recovery/deleted_files.h"
-#include "cli/daemon/line_queue.h"
+#include "cli/term/logs.h"
 #include "cli/daemon/log_line.h"
 #include "cli/daemon/node_options.h"
 #include "cli/proc/notify.h"
@@ -59,7 +58,6 @@
 
 struct host {
     struct log log;
-    struct line_queue *errors, *output; /* A node that serves must not wait for standard error or standard output. */
     struct datadir dir;
     enum parts_key key; /* the key file that the directory holds */
     struct node_options options;
@@ -86,25 +84,32 @@ struct host {
 
 /* ---- callbacks from the node ------------------------------------------------------------------------------------- */
 
+static void format_event(const struct log_event *event, bool json, char out[LOG_LINE_SIZE]) {
+    struct timespec now;
+    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
+    log_line(event, &now, json, out);
+}
+
 static void host_on_event(void *ctx, const struct log_event *event) {
     const struct host *h = ctx;
     char line[LOG_LINE_SIZE];
-    struct timespec now;
-    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    log_line(event, &now, h->options.json, line);
-    line_queue_add(h->errors, line);
+    format_event(event, h->options.json, line);
+    cli_print_line(stderr, "%s", line);
 }
 
-/* As cli_error, for a node that has started. */
-static void __attribute__((format(printf, 2, 3))) host_error(const struct host *h, const char *format, ...) {
-    char line[LOG_LINE_SIZE] = "shoal: ";
-    const size_t size = strlen(line);
-    va_list list;
-    va_start(list, format);
-    (void)vsnprintf(line + size, sizeof(line) - size, format, list);
-    va_end(list);
-    cli_sanitise(line);
-    line_queue_add(h->errors, line);
+static void format_log_warning(const char *message, uint64_t dropped, bool json, char out[CLI_LOG_LINE_SIZE]) {
+    _Static_assert(LOG_LINE_SIZE <= CLI_LOG_LINE_SIZE, "an event fits into a line");
+    const struct log_event event = {
+        .kind = LOG_LIMIT, .level = LOG_WARNING, .message = message, .fields = LOG_FIELDS({"dropped", dropped})};
+    format_event(&event, json, out);
+}
+
+static void warn_as_text(const char *message, uint64_t dropped, char out[CLI_LOG_LINE_SIZE]) {
+    format_log_warning(message, dropped, false, out);
+}
+
+static void warn_as_json(const char *message, uint64_t dropped, char out[CLI_LOG_LINE_SIZE]) {
+    format_log_warning(message, dropped, true, out);
 }
 
 static uint64_t host_now_ms(void *ctx) {
@@ -172,12 +177,11 @@ static void host_on_change_committed(void *ctx, const struct member_settings *ap
 static void host_on_ready(void *ctx, const struct node_ready *ready) {
     struct host *h = ctx;
     h->served = true;
-    char id[HEX_SIZE(READY_ID)], swarm[HEX_SIZE(READY_ID)], line[NODE_LINE_MAX], state[NOTIFY_STATE_SIZE];
+    char id[HEX_SIZE(READY_ID)], swarm[HEX_SIZE(READY_ID)], state[NOTIFY_STATE_SIZE];
     hex_encode(h->identity.public_key, READY_ID, id);
     hex_encode(ready->swarm, READY_ID, swarm);
-    snprintf(line, sizeof(line), "ready: node %u (%s) of swarm %s at %s, %u arcs, %u replicas", ready->node, id, swarm,
-             ready->addr, ready->arcs, ready->replicas);
-    line_queue_add(h->output, line);
+    cli_print_line(stdout, "ready: node %u (%s) of swarm %s at %s, %u arcs, %u replicas", ready->node, id, swarm,
+                   ready->addr, ready->arcs, ready->replicas);
     snprintf(h->title, sizeof(h->title), "node %u of swarm %s at %s", ready->node, swarm, ready->addr);
     snprintf(state, sizeof(state), "READY=1\n" NOTIFY_STATUS "%s", h->title);
     notify(state);
@@ -195,7 +199,7 @@ static void host_on_judged(void *ctx, const struct health_summary *health) {
 static void host_on_failed(void *ctx, int status, const char *message) {
     struct host *h = ctx;
     CHECK(status < 0);
-    host_error(h, "%s: %s", h->dir.path, message && message[0] != '\0' ? message : err_text(status));
+    cli_error("%s: %s", h->dir.path, message && message[0] != '\0' ? message : err_text(status));
     h->failed = true;
     h->needs_operator = !h->served && (status == ERR_REFUSED || status == ERR_NOT_FOUND || status == ERR_VERSION);
     uv_world_stop(&h->world);
@@ -210,7 +214,7 @@ static void host_on_left(void *ctx, const char *message) {
     if (h->served) {
         log_event(&h->log, LOG_REMOVED, NULL, "%s", message);
     } else {
-        host_error(h, "%s", message);
+        cli_error("%s", message);
     }
     h->failed = h->needs_operator = !h->served;
     h->has_left = true;
@@ -241,8 +245,8 @@ static void host_on_signal(void *ctx) {
 
 static void host_on_hangup(void *ctx) {
     struct host *h = ctx;
-    log_event(&h->log, LOG_NODE, NULL,
-              "received SIGHUP: a node has nothing to reload; restart it to change its options");
+    cli_logs_reopen();
+    log_event(&h->log, LOG_NODE, NULL, "received SIGHUP: reopening the log; changed options need a restart");
 }
 
 /*
@@ -758,12 +762,8 @@ static int node_run(struct cli_args *args) {
         goto done;
     }
 
-    h->errors = line_queue_open(STDERR_FILENO, h->options.json);
-    h->output = line_queue_open(STDOUT_FILENO, false);
-    if (!h->errors || !h->output) {
-        cli_error("cannot start the node: %s; %s", err_text(ERR_NOMEM), report_next_step(ERR_NOMEM));
-        goto done;
-    }
+    cli_logs_open();
+    cli_logs_set_formatter(h->options.json ? warn_as_json : warn_as_text);
     registration_restore_later(args->dir);
     umask(077);
     resolver_shorten_timeout();
@@ -782,8 +782,6 @@ static int node_run(struct cli_args *args) {
         exit_code = CLI_FAILED;
     }
 done:
-    line_queue_close(h->output);
-    line_queue_close(h->errors);
     node_options_release(&h->options);
     free(h);
     return exit_code;

@@ -21,6 +21,7 @@
 #include "cli/proc/notify.h"
 #include "cli/proc/process.h"
 #include "cli/term/connect.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "node/base/backoff.h"
 #include "node/system/system.h"
@@ -171,9 +172,8 @@ static void pool_joined(struct agent *a, uint64_t lease) {
         site_log("info", "registered again in the pool %s", a->options->pool);
         return;
     }
-    printf("ready: agent %s in pool %s at %s, user %s\n", a->site.name, a->options->pool, a->site.host,
-           a->site.account.name);
-    (void)fflush(stdout);
+    cli_print_line(stdout, "ready: agent %s in pool %s at %s, user %s", a->site.name, a->options->pool, a->site.host,
+                   a->site.account.name);
     notify("READY=1");
 }
 
@@ -255,8 +255,11 @@ static void restart(const struct agent *a) {
         return;
     }
     site_log("info", "restarting as %s", process_program());
+    cli_logs_close();
     execv(process_program(), a->options->argv);
-    site_log("error", "cannot restart: %s", strerror(errno));
+    const int error = errno;
+    cli_logs_open();
+    site_log("error", "cannot restart: %s", strerror(error));
 }
 
 static void take_signal(struct agent *a) {
@@ -265,6 +268,7 @@ static void take_signal(struct agent *a) {
         return;
     }
     if (taken.ssi_signo == SIGHUP) {
+        cli_logs_reopen();
         reload_trust(a);
         return;
     }
@@ -412,6 +416,7 @@ int agent_serve(const struct agent_options *options) {
     umask(022); /* jobs must be able to enter their directories */
     CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
     (void)block_signals(false);
+    cli_logs_open();
     a.runners.program_fd = process_open_self();
     if (site_open(&a.site, options)) {
         if (!runners_recover(&a.runners)) {

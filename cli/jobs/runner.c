@@ -22,6 +22,7 @@
 #include "cli/jobs/task_files.h"
 #include "cli/proc/process.h"
 #include "cli/term/format.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
@@ -607,6 +608,7 @@ static _Noreturn void finish(struct runner *r) {
     if (revoked && (r->slot->retires || was_never_used)) {
         workspace_remove(&r->workspace);
     }
+    cli_logs_close();
     _exit(0);
 }
 
@@ -629,6 +631,7 @@ void runner_main(const char *name, const char *number) {
     CHECK(r.site.attempts_fd >= 0);
     CHECK(r.stop_fd >= 0);
     CHECK(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+    cli_logs_open();
     workspace_init(&r.workspace, &r.site, name);
     r.workspace.fd = RUNNER_WORKSPACE_FD;
     if (r.slot->replaces) {

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "cli/term/format.h"
+#include "cli/term/logs.h"
 
 #define RETRY_MS 30000
 #define FREE_BYTES_MIN ((uint64_t)1 << 20)
@@ -59,5 +60,5 @@ void site_log(const char *level, const char *format, ...) {
     va_end(list);
     cli_sanitise(text);
     format_date(time(NULL), stamp);
-    fprintf(stderr, "%s %s agent: %s\n", stamp, level, text);
+    cli_print_line(stderr, "%s %s agent: %s", stamp, level, text);
 }

@@ -27,7 +27,7 @@ shoal_gateway_unit(dns "DNS gateway")
 shoal_gateway_unit(etcd "etcd gateway")
 
 # `shoal setup` looks for these templates in ../share/shoal, relative to the program.
-install(FILES ${units} ${configurations} DESTINATION share/shoal)
+install(FILES ${units} ${configurations} ${packaging}/shoal.logrotate DESTINATION share/shoal)
 # systemd finds user units below /usr and /usr/local, so these need no setup.
 install(FILES ${packaging}/shoal-sync@.service DESTINATION lib/systemd/user)
 install(FILES ${packaging}/shoal-user.service DESTINATION lib/systemd/user RENAME shoal.service)

@@ -5,6 +5,7 @@ set(SHOAL_PACKAGE_REVISION "" CACHE STRING "Suffix for the version of the Debian
 
 install(FILES ${units} DESTINATION /lib/systemd/system COMPONENT debian EXCLUDE_FROM_ALL)
 install(FILES ${configurations} DESTINATION /etc/shoal COMPONENT debian EXCLUDE_FROM_ALL)
+install(FILES ${packaging}/shoal.logrotate DESTINATION /etc/logrotate.d RENAME shoal COMPONENT debian EXCLUDE_FROM_ALL)
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright COMPONENT debian EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/debian/lintian-overrides DESTINATION share/lintian/overrides RENAME shoal
         COMPONENT debian EXCLUDE_FROM_ALL)

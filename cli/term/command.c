@@ -9,6 +9,7 @@
 #include "cli/term/format.h"
 #include "cli/term/habits.h"
 #include "cli/term/last_error.h"
+#include "cli/term/logs.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -37,8 +38,7 @@ void cli_sanitise(char *line) {
 
 static void print_line(char *line, const char *more, const char *more_name) {
     cli_sanitise(line);
-    fflush(stdout);
-    fprintf(redirected ? redirected : stderr, "shoal: %s%s%s\n", line, more, more_name);
+    cli_print_line(redirected ? redirected : stderr, "shoal: %s%s%s", line, more, more_name);
 }
 
 static void __attribute__((format(printf, 1, 0)))

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "node/base/phrase.h"
@@ -113,11 +114,12 @@ static void put_escape(FILE *out, const char *text, size_t size) {
     }
 }
 
-void format_name(FILE *out, const char *text, size_t size) {
+/* `out` may be a buffer for `destination`. */
+static void put_name(FILE *out, FILE *destination, const char *text, size_t size) {
     for (size_t i = 0; i < size; i++) {
         size_t length = format_hidden(text + i, size - i);
         bool is_control = (unsigned char)text[i] < ' ' && text[i] != '\t';
-        if (length > 0 && (is_control || isatty(fileno(out)) == 1)) {
+        if (length > 0 && (is_control || isatty(fileno(destination)) == 1)) {
             put_escape(out, text + i, length);
             i += length - 1;
         } else {
@@ -126,10 +128,18 @@ void format_name(FILE *out, const char *text, size_t size) {
     }
 }
 
+void format_name(FILE *out, const char *text, size_t size) {
+    put_name(out, out, text, size);
+}
+
 void format_planned(const char *verb, const char *name) {
-    printf("%s ", verb);
-    format_name(stdout, name, strlen(name));
-    putchar('\n');
+    struct cli_line line;
+    FILE *out = cli_line_begin(&line, stdout);
+    fprintf(out, "%s ", verb);
+    put_name(out, stdout, name, strlen(name));
+    putc('\n', out);
+    const bool precedes_progress = line.writer && isatty(STDOUT_FILENO) == 1;
+    cli_line_end(&line, precedes_progress ? LOG_NOW : LOG_SOON);
 }
 
 void format_json(FILE *out, const char *text, size_t size) {

@@ -3,10 +3,30 @@
 
 #include <poll.h>
 
+#include "cli/term/logs.h"
 #include "node/system/interrupt.h"
 
 void interrupt_open(struct interrupt *in) {
     in->fd = sys_interrupt_open(&in->before);
+}
+
+static void disregard(int number) {
+    (void)number;
+}
+
+/* The descriptor omits a signal that has SIG_IGN. */
+void interrupt_open_for_server(struct interrupt *in) {
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGHUP, disregard);
+    interrupt_open(in);
+}
+
+bool interrupt_stops_server(int fd) {
+    const int number = sys_interrupt_take(fd);
+    if (number == SIGHUP) {
+        cli_logs_reopen();
+    }
+    return number != 0 && number != SIGHUP;
 }
 
 bool interrupt_came(int fd) {

@@ -11,6 +11,10 @@ struct interrupt {
 };
 
 void interrupt_open(struct interrupt *in);
+/* For a server, which also receives SIGHUP under nohup(1), and survives the reader of its log. */
+void interrupt_open_for_server(struct interrupt *in);
+/* Consumes one signal, and returns whether it ends the server. SIGHUP reopens the logs instead. */
+bool interrupt_stops_server(int fd);
 bool interrupt_came(int fd); /* `fd` is that of a struct interrupt, or -1 */
 /* Consumes the pending signals, so that they have no further effect. */
 void interrupt_take(struct interrupt *in);

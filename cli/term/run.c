@@ -2,6 +2,7 @@
 #include "cli/term/run.h"
 
 #include "cli/term/connect.h"
+#include "cli/term/logs.h"
 #include "cli/term/options.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -41,5 +42,6 @@ int cli_run(const struct cli_command *command, int argc, char **argv) {
         result = run_query(&args);
     }
     report_stale_age(stale_age_ms);
+    cli_logs_close();
     return result == CLI_STOP ? args.exit : result;
 }

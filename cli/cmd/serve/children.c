@@ -19,6 +19,7 @@
 #include "cli/proc/notify.h"
 #include "cli/proc/process.h"
 #include "cli/term/command.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/backoff.h"
@@ -98,7 +99,10 @@ static _Noreturn void become_child(struct serve_parent *s, const struct serve_ch
     if (getppid() != parent) {
         exit(CLI_FAILED);
     }
-    exit(child->run(child->ctx));
+    cli_logs_open();
+    const int exit_code = child->run(child->ctx);
+    cli_logs_close();
+    exit(exit_code);
 }
 
 static void start(struct serve_parent *s, struct serve_process *process) {
@@ -134,8 +138,7 @@ static void advance_start(struct serve_parent *s) {
 
     if (awaited == s->end && !s->announced) {
         s->announced = true;
-        puts("serving: all processes are ready");
-        (void)fflush(stdout);
+        cli_print_line(stdout, "serving: all processes are ready");
         notify("READY=1");
     }
 }
@@ -235,6 +238,9 @@ static void take_signal(struct serve_parent *s, int number) {
     if (number == SIGCHLD) {
         reap_children(s);
         return;
+    }
+    if (number == SIGHUP) {
+        cli_logs_reopen();
     }
     /* A second SIGTERM makes a child that is stopping exit at once. */
     for (const struct serve_process *process = s->processes; process < s->end; process++) {
@@ -353,6 +359,7 @@ int serve_children_run(const struct serve_child *children, size_t count, struct 
         }
     }
 
+    cli_logs_open();
     if (!open_descriptors(&s)) {
         cli_error("serve: cannot start: %s", strerror(errno));
         begin_stop(&s, CLI_FAILED);

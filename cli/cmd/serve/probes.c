@@ -13,6 +13,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/proc/notify.h"
 #include "cli/term/connect.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 
 #define CONNECTIONS_MAX 64
@@ -180,8 +181,7 @@ int serve_probes_run(const struct serve_probes *probes) {
     }
     if (server) {
         watch_stops(&p, &loop);
-        printf("ready: probes at http://%s\n", http_server_address(server));
-        (void)fflush(stdout);
+        cli_print_line(stdout, "ready: probes at http://%s", http_server_address(server));
         notify("READY=1");
     } else {
         cli_error("%s", rc == 0 ? error : shoal_error());

@@ -8,6 +8,7 @@
 #include "cli/proc/notify.h"
 #include "cli/term/command.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "node/base/prometheus.h"
@@ -65,10 +66,9 @@ static void announce_when_loaded(struct dns_gateway *g, uint64_t now_ms) {
         return;
     }
     if (g->metrics) {
-        printf("metrics at http://%s" METRICS_SERVER_PATH "\n", metrics_server_address(g->metrics));
+        cli_print_line(stdout, "metrics at http://%s" METRICS_SERVER_PATH "", metrics_server_address(g->metrics));
     }
-    printf("ready: DNS at %s\n", g->server.address);
-    (void)fflush(stdout);
+    cli_print_line(stdout, "ready: DNS at %s", g->server.address);
     notify("READY=1");
     g->is_announced = true;
 }
@@ -95,7 +95,10 @@ static int run_loop(struct dns_gateway *g, struct shoal *shoal, int interrupt_fd
         [SHOAL_FD] = {.fd = shoal_fd(shoal), .events = POLLIN},
         [METRICS_FD] = {.fd = g->metrics ? metrics_server_fd(g->metrics) : -1, .events = POLLIN}};
     g->began_ms = shoal_now_ms();
-    while (fds[INTERRUPT_FD].revents == 0 && g->follower.error == 0) {
+    while (g->follower.error == 0) {
+        if (fds[INTERRUPT_FD].revents != 0 && interrupt_stops_server(interrupt_fd)) {
+            break;
+        }
         int timeout_ms = run_timers(g);
         const int library_ms = shoal_poll_timeout(shoal);
         if (library_ms >= 0 && library_ms < timeout_ms) {
@@ -125,8 +128,8 @@ static int serve(struct dns_gateway *g, struct shoal *shoal, const char *metrics
             return CLI_FAILED;
         }
     }
-    CHECK(signal(SIGHUP, SIG_IGN) != SIG_ERR);
-    interrupt_open(&interrupt);
+    cli_logs_open();
+    interrupt_open_for_server(&interrupt);
     dns_follower_init(&g->follower, shoal);
     g->resolver.zone = &g->follower.zone;
 

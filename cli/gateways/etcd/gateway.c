@@ -13,6 +13,7 @@
 #include "cli/proc/notify.h"
 #include "cli/term/command.h"
 #include "cli/term/connect.h"
+#include "cli/term/logs.h"
 #include "crypto/digest.h"
 
 #define MESSAGE_SIZE_MAX (ETCD_REQUEST_MAX + 512 * 1024) /* As in etcd, a request in between gets a clearer error. */
@@ -63,9 +64,8 @@ static const char *scheme_of(const struct etcd_gateway_options *options) {
 /* The first request then finds the space, with its limits. */
 static void space_settled(void *gateway) {
     const struct etcd_process *process = CONTAINER(gateway, struct etcd_process, gateway);
-    printf("ready: etcd gateway at %s://%s\n", scheme_of(process->options),
-           grpc_server_address(process->gateway.server));
-    (void)fflush(stdout);
+    cli_print_line(stdout, "ready: etcd gateway at %s://%s", scheme_of(process->options),
+                   grpc_server_address(process->gateway.server));
     notify("READY=1");
 }
 

@@ -436,7 +436,7 @@ void http_exchange_finish(struct http_connection *connection) {
     }
     x->suspended = false;
     if (connection->server->options.access_log) {
-        http_log_request(connection->server->options.access_log, &x->request, x->announced ? handlers_of(x) : NULL);
+        http_log_request(&connection->server->options, &x->request, x->announced ? handlers_of(x) : NULL);
     }
     if (x->announced) {
         handlers_of(x)->finished(&x->request);

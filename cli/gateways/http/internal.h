@@ -150,6 +150,7 @@ void http_linger_expire(struct http_lingering *l, uint64_t now_ms);
 struct http_certificate *http_server_certificate(const struct http_server *s);
 
 /* access_log.c. `handlers` is NULL if the application has not seen the request. */
-void http_log_request(FILE *log, struct http_request *request, const struct http_handlers *handlers);
+void http_log_request(const struct http_options *options, struct http_request *request,
+                      const struct http_handlers *handlers);
 
 #endif

@@ -17,6 +17,7 @@
 #define HTTP_ERROR_SIZE 512
 #define HTTP_LOOPS_MAX 64
 
+struct buf;
 struct uv_loop_s;
 
 struct http_header {
@@ -53,7 +54,7 @@ struct http_handlers {
     ssize_t (*fill)(struct http_request *request, uint8_t *out, size_t size);
     /* Optional. Continues the line in the access log just before `finished`: words of printable ASCII, each after a
      * space. */
-    void (*write_log)(struct http_request *request, FILE *log);
+    void (*write_log)(struct http_request *request, struct buf *line);
     /* The response has been sent, or the connection has been lost. It is called once for each call of `head`. */
     void (*finished)(struct http_request *request);
 };
@@ -64,7 +65,7 @@ struct http_options {
     unsigned connections_max;         /* further clients wait in the listen queue, and evict idle connections */
     unsigned address_connections_max; /* further connections from one address are closed; 0: no limit */
     uint64_t timeout_ms;              /* for a silent client, and for the whole head of a request */
-    FILE *access_log;                 /* or NULL */
+    void (*access_log)(const char *line, size_t size); /* optional; each loop calls it, and it must not block */
     void (*log)(const char *format, ...) __attribute__((format(printf, 1, 2))); /* required with TLS */
     void (*alive)(void); /* optional; the first loop calls it every second or two, unless some loop hangs */
     const struct http_handlers *handlers;

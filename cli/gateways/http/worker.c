@@ -197,9 +197,6 @@ static void sweep_due(uv_timer_t *timer) {
     http_connections_evict(w); /* after the library has read the requests that have arrived */
 
     w->has_swept = true;
-    if (w == w->server->workers[0] && w->server->options.access_log) {
-        (void)fflush(w->server->options.access_log);
-    }
     if (w == w->server->workers[0] && w->server->options.alive) {
         report_alive(w->server);
     }

@@ -69,9 +69,9 @@ struct fuse_adapter {
         struct shoal_op *op;
         uint64_t bytes, read_ms;
     } usable;
-    uint64_t size_blocks; /* as statfs last reported it */
-    bool has_acls;        /* the kernel enforces them */
-    bool logs_to_syslog;
+    uint64_t size_blocks;          /* as statfs last reported it */
+    bool has_acls;                 /* the kernel enforces them */
+    struct log_writer *system_log; /* in the background */
     uint64_t logged_ms;
 };
 
@@ -100,6 +100,8 @@ int metrics_serve(struct mount_metrics *m, bool is_readable, int timeout_ms);
 void metrics_close(struct mount_metrics *m);
 
 /* requests.c */
+void adapter_open_system_log(struct fuse_adapter *adapter);
+void adapter_close_system_log(struct fuse_adapter *adapter);
 void adapter_log(struct fuse_adapter *adapter, const char *format, ...) __attribute__((format(printf, 2, 3)));
 shoal_fs_drop adapter_drop_attributes; /* its context is the adapter */
 /* Starts the call. From the template it takes `req`, `reply` and the members that the reply needs. */

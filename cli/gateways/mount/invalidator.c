@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cli/gateways/mount/internal.h"
+#include "cli/term/logs.h"
 
 static void *invalidate(void *arg) {
     const struct invalidator *v = arg;
@@ -29,7 +30,7 @@ bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct
     sigset_t all, before;
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    const int error = pthread_create(&v->thread, NULL, invalidate, v);
+    const int error = cli_thread_start(&v->thread, invalidate, v);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     errno = error;
     return error == 0;

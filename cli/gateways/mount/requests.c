@@ -1,6 +1,7 @@
 /* The life of a request from the kernel: its call, the invalidation that its reply may need, and its caller's death. */
 #include <errno.h>
 #include <signal.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,24 +12,52 @@
 
 #include "cli/gateways/mount/internal.h"
 #include "cli/term/command.h"
+#include "cli/term/log_writer.h"
 #include "node/base/time_units.h"
 
 #define LOG_EVERY_MS 1000
 #define SLOW_MS 1000
 #define SLOW_CLOSE_MS 10000
 
+static void send_to_syslog(const char *line, size_t size) {
+    syslog(LOG_DAEMON | LOG_ERR, "%.*s", (int)size - 1, line);
+}
+
+static void report_log_gap(void *ctx, const struct log_trouble *trouble) {
+    const struct fuse_adapter *adapter = ctx;
+    if (trouble->dropped > 0) {
+        syslog(LOG_DAEMON | LOG_ERR, "mount %s: %" PRIu64 " lines of this log were dropped, because it was blocked",
+               adapter->params->bucket, trouble->dropped);
+    }
+}
+
+void adapter_open_system_log(struct fuse_adapter *adapter) {
+    adapter->system_log = log_writer_open(&(const struct log_writer_params){
+        .fd = -1, .deliver = send_to_syslog, .report = report_log_gap, .ctx = adapter});
+}
+
+void adapter_close_system_log(struct fuse_adapter *adapter) {
+    if (adapter->system_log) {
+        (void)log_writer_close(adapter->system_log);
+        adapter->system_log = NULL;
+    }
+}
+
 void adapter_log(struct fuse_adapter *adapter, const char *format, ...) {
-    char line[1024];
+    char text[1024], line[sizeof(text) + SHOAL_BUCKET_MAX + sizeof("mount : ")];
     va_list list;
     va_start(list, format);
-    (void)vsnprintf(line, sizeof(line), format, list);
+    (void)vsnprintf(text, sizeof(text), format, list);
     va_end(list);
-    if (adapter->logs_to_syslog) {
-        cli_sanitise(line);
-        syslog(LOG_DAEMON | LOG_ERR, "mount %s: %s", adapter->params->bucket, line);
-    } else {
-        cli_error("mount %s: %s", adapter->params->bucket, line);
+    (void)snprintf(line, sizeof(line), "mount %s: %s", adapter->params->bucket, text);
+    if (!adapter->system_log) {
+        cli_error("%s", line);
+        return;
     }
+    cli_sanitise(line);
+    const size_t size = strlen(line);
+    line[size] = '\n';
+    log_writer_add(adapter->system_log, line, size + 1, LOG_NOW);
 }
 
 /* Without a range of pages, this waits for no request. The kernel may not have the inode. */

@@ -19,7 +19,6 @@
 #include "cli/term/command.h"
 #include "cli/term/interrupt.h"
 #include "crypto/count_of.h"
-#include "node/system/interrupt.h"
 #include "node/system/libc.h"
 #include "node/system/power.h"
 
@@ -110,11 +109,6 @@ static bool read_requests(struct fuse_adapter *adapter, struct fuse_buf *buffer)
     return !adapter->fuse.session_exited(adapter->session) && (rc > 0 || rc == -EAGAIN || rc == -EINTR);
 }
 
-static bool take_stop_signal(int signal_fd) {
-    const int number = sys_interrupt_take(signal_fd);
-    return number != 0 && number != SIGHUP;
-}
-
 static void serve(struct fuse_adapter *adapter, int signal_fd) {
     struct shoal *shoal = adapter->params->shoal;
     enum { KERNEL, SWARM, INVALIDATOR, SIGNALS, METRICS };
@@ -140,7 +134,7 @@ static void serve(struct fuse_adapter *adapter, int signal_fd) {
             runs = read_requests(adapter, &buffer);
         }
         if (runs && fds[SIGNALS].revents) {
-            runs = !take_stop_signal(signal_fd);
+            runs = !interrupt_stops_server(signal_fd);
         }
         if (fds[INVALIDATOR].revents) {
             requests_invalidated(adapter);
@@ -189,7 +183,7 @@ static void return_leases(struct fuse_adapter *adapter) {
 
 static int run_mounted(struct fuse_adapter *adapter) {
     struct interrupt signals;
-    interrupt_open(&signals);
+    interrupt_open_for_server(&signals);
     if (adapter->params->notice) {
         adapter_log(adapter, "%s", adapter->params->notice);
     }
@@ -198,8 +192,10 @@ static int run_mounted(struct fuse_adapter *adapter) {
         return CLI_FAILED;
     }
 
-    adapter->logs_to_syslog = !adapter->params->foreground;
-    if (adapter->params->notice && adapter->logs_to_syslog) {
+    if (!adapter->params->foreground) {
+        adapter_open_system_log(adapter);
+    }
+    if (adapter->params->notice && adapter->system_log) {
         adapter_log(adapter, "%s", adapter->params->notice);
     }
     if (!reply_timer_start(&adapter->reply_timer)) {
@@ -258,6 +254,7 @@ int session_run(const struct mount_params *params) {
     }
 
     exit_code = run_mounted(&adapter);
+    adapter_close_system_log(&adapter);
     adapter.fuse.session_unmount(adapter.session);
 
 done:

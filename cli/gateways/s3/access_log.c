@@ -1,6 +1,8 @@
 /* Records the author and the effects of a request, and writes them into the access log. */
 #include "cli/gateways/s3/access_log.h"
 
+#include <string.h>
+
 #include "cli/gateways/s3/call_internal.h"
 #include "cli/gateways/s3/objects/object_record.h"
 #include "cli/gateways/s3/routes.h"
@@ -45,39 +47,50 @@ struct s3_effect *s3_log_deletions(struct s3_request *r, size_t count) {
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
+static void put_text(struct buf *log, const char *text) {
+    buf_append(log, text, strlen(text));
+}
+
+static void put_label(struct buf *log, const char *name) {
+    put_text(log, " ");
+    put_text(log, name);
+    put_text(log, "=");
+}
+
 /* The encoding leaves no space, '=' or '@', so no text of a user can pass for a field or a version. */
-static void put_encoded(FILE *log, const char *text, bool keep_slash) {
+static void put_encoded(struct buf *log, const char *text, bool keep_slash) {
     struct http_arena scratch = {0};
-    fputs(http_url_encode(&scratch, text, keep_slash), log);
+    put_text(log, http_url_encode(&scratch, text, keep_slash));
     http_arena_release(&scratch);
 }
 
-static void put_column(FILE *log, const char *text) {
-    fputc(' ', log);
+static void put_column(struct buf *log, const char *text) {
+    put_text(log, " ");
     put_encoded(log, text && text[0] != '\0' ? text : "-", false);
 }
 
-static void put_field(FILE *log, enum s3_log_field field, const char *value) {
+static void put_field(struct buf *log, enum s3_log_field field, const char *value) {
     char start[VALUE_SIZE_MAX + 1];
     if (!value) {
         return;
     }
     (void)snprintf(start, sizeof(start), "%s", value);
-    fprintf(log, " %s=", field_names[field]);
+    put_label(log, field_names[field]);
     put_encoded(log, start, false);
 }
 
 /* The null version appears with its ordinary id, which distinguishes it from the one that replaces it. */
-static void put_effect(FILE *log, const struct s3_effect *effect) {
+static void put_effect(struct buf *log, const struct s3_effect *effect) {
     char id[S3_VERSION_ID_SIZE];
     if (effect->kind == S3_EFFECT_NONE) {
         return;
     }
-    fprintf(log, " %s=", effect_names[effect->kind]);
+    put_label(log, effect_names[effect->kind]);
     put_encoded(log, effect->name, true);
     if (effect->kind != S3_EFFECT_UNSURE) {
         s3_version_id_text(&effect->version, true, id);
-        fprintf(log, "@%s", id);
+        put_text(log, "@");
+        put_text(log, id);
     }
 }
 
@@ -89,7 +102,7 @@ static bool may_have_changed(const struct s3_effect *change, unsigned status) {
     return change->kind != S3_EFFECT_NONE;
 }
 
-void s3_log_write(struct s3_request *r, FILE *log) {
+void s3_log_write(struct s3_request *r, struct buf *log) {
     const struct s3_call *c = s3_call_of(r);
     const struct s3_log_entry *entry = &c->log;
     const unsigned status = c->http->status;

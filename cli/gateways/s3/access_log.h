@@ -7,9 +7,10 @@
 #ifndef SHOAL_S3_ACCESS_LOG_H
 #define SHOAL_S3_ACCESS_LOG_H
 
-#include <stdio.h>
+#include <stddef.h>
 
 #include "cli/gateways/s3/request.h"
+#include "node/base/buf.h"
 
 enum s3_log_field { S3_LOG_SESSION, S3_LOG_SESSION_NAME, S3_LOG_SOURCE_IDENTITY, S3_LOG_UPLOAD, S3_LOG_FIELDS };
 
@@ -49,6 +50,6 @@ void s3_log_change(struct s3_request *r, enum s3_effect_kind kind, const struct 
 struct s3_effect *s3_log_deletions(struct s3_request *r, size_t count);
 
 /* Writes the request's words, each after a space. */
-void s3_log_write(struct s3_request *r, FILE *log);
+void s3_log_write(struct s3_request *r, struct buf *log);
 
 #endif

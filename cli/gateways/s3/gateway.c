@@ -14,6 +14,7 @@
 #include "cli/gateways/s3/events/notifier.h"
 #include "cli/proc/notify.h"
 #include "cli/term/command.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/libcrypto.h"
 #include "node/system/libc.h"
@@ -25,7 +26,7 @@ struct s3_thread {
     struct s3_service service;
     uv_loop_t loop;
     uv_async_t stop;
-    uv_thread_t id;
+    pthread_t id;
 };
 
 struct s3_gateway {
@@ -72,8 +73,9 @@ static void stop_loop(uv_async_t *stop) {
     uv_stop(stop->loop);
 }
 
-static void run_loop(void *loop) {
+static void *run_loop(void *loop) {
     (void)uv_run(loop, UV_RUN_DEFAULT);
+    return NULL;
 }
 
 static bool open_loop(struct s3_gateway *g, struct shoal *handle) {
@@ -104,17 +106,16 @@ static void close_loop(struct s3_thread *thread) {
     s3_config_close(thread->service.config);
     shoal_close(thread->service.shoal);
     uv_close((uv_handle_t *)&thread->stop, NULL);
-    run_loop(&thread->loop);
+    (void)run_loop(&thread->loop);
     CHECK(uv_loop_close(&thread->loop) == 0);
 }
 
 static void announce(const struct s3_shared *shared) {
     const char *scheme = shared->options->http.cert_path ? "https" : "http";
     if (shared->website_server) {
-        printf("websites at %s://%s\n", scheme, http_server_address(shared->website_server));
+        cli_print_line(stdout, "websites at %s://%s", scheme, http_server_address(shared->website_server));
     }
-    printf("ready: S3 gateway at %s://%s\n", scheme, http_server_address(shared->server));
-    (void)fflush(stdout);
+    cli_print_line(stdout, "ready: S3 gateway at %s://%s", scheme, http_server_address(shared->server));
     notify("READY=1");
 }
 
@@ -128,17 +129,17 @@ static int run_threads(struct s3_gateway *g) {
     int exit_code = CLI_DONE;
     size_t running = 1;
     for (; running < g->shared.thread_count; running++) {
-        if (uv_thread_create(&g->threads[running].id, run_loop, &g->threads[running].loop) != 0) {
+        if (cli_thread_start(&g->threads[running].id, run_loop, &g->threads[running].loop) != 0) {
             exit_code = refuse_threads();
             goto done;
         }
     }
     announce(&g->shared);
-    run_loop(&g->threads[0].loop);
+    (void)run_loop(&g->threads[0].loop);
 done:
     for (size_t i = 1; i < running; i++) {
         (void)uv_async_send(&g->threads[i].stop);
-        CHECK(uv_thread_join(&g->threads[i].id) == 0);
+        CHECK(pthread_join(g->threads[i].id, NULL) == 0);
     }
     return exit_code;
 }

@@ -118,7 +118,7 @@ static ssize_t response_wanted(struct http_request *http, uint8_t *out, size_t s
     return c->source(&c->request, out, size);
 }
 
-static void write_log(struct http_request *http, FILE *log) {
+static void write_log(struct http_request *http, struct buf *log) {
     s3_log_write(&((struct s3_call *)http->data)->request, log);
 }
 

@@ -4,6 +4,7 @@
 
 #include "cli/lib/shoal.h"
 #include "cli/proc/notify.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "node/system/process.h"
 
@@ -51,18 +52,26 @@ static void signal_received(uv_signal_t *handle, int number) {
     (void)uv_timer_start(&stop->timer, notice_passed, gateway_notice_ms(stop), 0);
 }
 
+static void hangup_received(uv_signal_t *handle, int number) {
+    (void)handle, (void)number;
+    cli_logs_reopen();
+}
+
 void gateway_stop_open(struct gateway_stop *stop, uv_loop_t *loop, const struct gateway_stop_options *options) {
     *stop = (struct gateway_stop){.options = *options};
     CHECK(uv_signal_init(loop, &stop->interrupt) == 0);
     CHECK(uv_signal_init(loop, &stop->terminate) == 0);
+    CHECK(uv_signal_init(loop, &stop->hangup) == 0);
     CHECK(uv_timer_init(loop, &stop->timer) == 0);
     stop->interrupt.data = stop->terminate.data = stop->timer.data = stop;
     CHECK(uv_signal_start(&stop->interrupt, signal_received, SIGINT) == 0);
     CHECK(uv_signal_start(&stop->terminate, signal_received, sys_stop_signal()) == 0);
+    CHECK(uv_signal_start(&stop->hangup, hangup_received, SIGHUP) == 0);
 }
 
 void gateway_stop_close(struct gateway_stop *stop) {
     uv_close((uv_handle_t *)&stop->interrupt, NULL);
     uv_close((uv_handle_t *)&stop->terminate, NULL);
+    uv_close((uv_handle_t *)&stop->hangup, NULL);
     uv_close((uv_handle_t *)&stop->timer, NULL);
 }

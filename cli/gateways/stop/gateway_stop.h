@@ -2,7 +2,7 @@
  *
  *   SERVING ──SIGINT, SIGTERM──▶ ANNOUNCING ──the notice has passed──▶ DRAINING ──idle, or the limit──▶ uv_stop
  *
- * A second signal stops the loop at once. */
+ * A second signal stops the loop at once. SIGHUP reopens the logs. */
 #ifndef SHOAL_GATEWAY_STOP_H
 #define SHOAL_GATEWAY_STOP_H
 
@@ -25,7 +25,7 @@ enum gateway_stop_state { GATEWAY_SERVING, GATEWAY_ANNOUNCING, GATEWAY_DRAINING 
 /* Its members are private to this folder. */
 struct gateway_stop {
     struct gateway_stop_options options;
-    uv_signal_t interrupt, terminate;
+    uv_signal_t interrupt, terminate, hangup;
     uv_timer_t timer;
     uint64_t stop_at_ms;
     _Atomic enum gateway_stop_state state;

@@ -14,6 +14,7 @@
 #include "cli/gateways/web/monitor.h"
 #include "cli/gateways/web/scraper.h"
 #include "cli/gateways/web/sessions.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "node/system/libc.h"
 
@@ -48,8 +49,7 @@ static void announce(const struct web_server *w, bool tls) {
     if (!tls && !is_loopback) {
         cli_warning("logins and files cross the network unencrypted; use --cert and --key, or a proxy with TLS");
     }
-    printf("ready: %s://%s\n", tls ? "https" : "http", address);
-    (void)fflush(stdout);
+    cli_print_line(stdout, "ready: %s://%s", tls ? "https" : "http", address);
     notify("READY=1");
 }
 

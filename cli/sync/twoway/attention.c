@@ -16,6 +16,7 @@
 #include "cli/term/state_home.h"
 #include "cli/sync/twoway/user_command_internal.h"
 #include "cli/sync/twoway/status_internal.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
@@ -296,7 +297,7 @@ struct attention *attention_start(struct two_way *sync, const char *command, int
     a->interrupt_fd = interrupt_fd;
     load_reported(a);
     take_refusal(a);
-    if (!sys_waker_open(&a->waker) || pthread_create(&a->thread, NULL, attention_main, a) != 0) {
+    if (!sys_waker_open(&a->waker) || cli_thread_start(&a->thread, attention_main, a) != 0) {
         cli_warning("cannot start a thread, so this watcher reports no problems");
         sys_waker_close(&a->waker);
         free(a);

@@ -1,5 +1,6 @@
 /* The bulk of a watcher's pass continues in a thread, so that later edits do not wait for it. */
 #include "cli/sync/twoway/status_internal.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/backoff.h"
@@ -283,7 +284,7 @@ static struct two_way_pass **find_free_slot(const struct two_way_pass *pass) {
 /* The thread waits for the mutex. Without any thread, no batch would release the queue. */
 bool background_start(struct two_way_pass *pass) {
     struct two_way_pass **slot = find_free_slot(pass);
-    if (slot && pthread_create(&pass->thread, NULL, background_main, pass) == 0) {
+    if (slot && cli_thread_start(&pass->thread, background_main, pass) == 0) {
         claim_paths(pass);
         pass_shrink(pass);
         pass->is_background = true;

@@ -2,6 +2,7 @@
 #include <poll.h>
 
 #include "cli/sync/watch/internal.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "node/system/poller.h"
@@ -29,7 +30,7 @@ void mirror_store_saves(struct mirror *mirror, int interrupt_fd) {
     dirty_hurry(mirror_lock(mirror));
     pacing_hurry(&mirror->pacing);
     mirror_unlock(mirror);
-    if (sys_waker_open(&deadline.end) && pthread_create(&thread, NULL, await_deadline, &deadline) == 0) {
+    if (sys_waker_open(&deadline.end) && cli_thread_start(&thread, await_deadline, &deadline) == 0) {
         mirror_step(mirror, deadline.end.fd);
         sys_waker_wake(&deadline.end);
         CHECK(pthread_join(thread, NULL) == 0);

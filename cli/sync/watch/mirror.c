@@ -11,6 +11,7 @@
 #include "cli/bucket/keys.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/digest.h"
@@ -119,8 +120,9 @@ static void print_counts(const struct tree_counts *counts, bool is_whole, bool h
     }
     format_time(sys_wall_ms(), time);
     format_size(counts->bytes, size);
-    printf("%s %s: %" PRIu64 " copied (%s), %" PRIu64 " removed%s\n", time, is_whole ? "whole tree" : "changes",
-           counts->copied, size, counts->removed, has_succeeded ? "" : "; incomplete, will retry");
+    cli_print_line(stdout, "%s %s: %" PRIu64 " copied (%s), %" PRIu64 " removed%s", time,
+                   is_whole ? "whole tree" : "changes", counts->copied, size, counts->removed,
+                   has_succeeded ? "" : "; incomplete, will retry");
 }
 
 /* Scripts wait for the line of a whole pass, so it follows the bulk of that pass. */
@@ -213,7 +215,6 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     } else if (mirror->exit_code == CLI_DONE && !mirror->is_halted && !interrupt_came(interrupt_fd)) {
         print_pass(mirror, &pass, exit_code == CLI_DONE);
     }
-    (void)fflush(stdout);
 
     dirty_note_background(mirror_lock(mirror), mirror->outlook.is_busy);
     dirty_end(&mirror->dirty, exit_code == CLI_DONE, sys_boot_ms());
@@ -354,7 +355,7 @@ static void run_threads(struct mirror *mirror, int interrupt_fd, const struct sy
     pthread_t threads[COUNT_OF(mains)];
     size_t count = 0;
     for (; count < COUNT_OF(mains); count++) {
-        const int error = pthread_create(&threads[count], NULL, mains[count], mirror);
+        const int error = cli_thread_start(&threads[count], mains[count], mirror);
         if (error != 0) {
             cli_error("sync: cannot start a thread: %s", strerror(error));
             mirror->exit_code = CLI_FAILED;
@@ -409,6 +410,7 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
         cli_error("sync: --source-id requires a stored source, but %s is a local directory", source->root);
         return CLI_USAGE;
     }
+    cli_logs_open();
     int exit_code = mirror_open(&mirror, options, tree, source, target);
     if (exit_code == CLI_DONE) {
         exit_code = run_until_stopped(&mirror, options);

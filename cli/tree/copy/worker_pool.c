@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include "cli/term/interrupt.h"
+#include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
@@ -156,7 +157,7 @@ static int add_worker(struct worker_pool *pool, uint64_t earlier_bytes) {
         exit_code = cli_connect(pool->params.args, &connect, pool->params.interrupt_fd, &worker->shoal);
     }
     if (exit_code == CLI_DONE && worker->block) {
-        if (pthread_create(&worker->thread, NULL, worker_main, worker) == 0) {
+        if (cli_thread_start(&worker->thread, worker_main, worker) == 0) {
             pool->handle_count += owns || pool->worker_count == 0;
             pool->worker_count++;
             return CLI_DONE;
