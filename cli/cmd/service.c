@@ -18,6 +18,7 @@
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/base/codec.h"
 #include "node/system/entropy.h"
 #include "node/system/system.h"
 
@@ -213,9 +214,14 @@ static void name_counter(const struct service_command *s, char out[SHOAL_SPACE_N
     CHECK(text);
     digest_of_parts(&(const struct digest_part){text, strlen(text)}, 1, &digest);
     hex_encode(digest.bytes, TURN_HASH_SIZE, hash);
-    (void)snprintf(out, SHOAL_SPACE_NAME_MAX, "%.*s" TURN_SUFFIX "%s", (int)TURN_NAME_MAX, s->given.name, hash);
     free(text);
     json_decref(set);
+
+    size_t size = strnlen(s->given.name, TURN_NAME_MAX);
+    while (!cbor_is_text((const uint8_t *)s->given.name, size)) {
+        size--; /* A long name was cut within a character. */
+    }
+    (void)snprintf(out, SHOAL_SPACE_NAME_MAX, "%.*s" TURN_SUFFIX "%s", (int)size, s->given.name, hash);
 }
 
 /* Advances the round-robin counter of the selected tags. A client that may not do so gets a random turn. */

@@ -82,6 +82,10 @@ takes_turns -d 1
 [ "$(for _ in 1 2 3 4; do next -d 1; done | sort -u | wc -l)" -eq 4 ] || fail "no turns without a tag"
 [ "$(shoal 1 kv ls --json known-service/app/web | grep -o '"key"' | wc -l)" -eq 5 ] || fail "older clients see further instances"
 takes_turns -s writer
+long=a$(printf 'é%.0s' $(seq 40))
+shoal 1 service register "$long" 10.0.0.3:1 --tag blue >/dev/null || fail "no instance with a long name"
+expect 0 "turns for a long name" shoal 1 service resolve "$long" --tag blue --pick round-robin
+shoal 1 service deregister "$long" 10.0.0.3:1 || fail "it stays"
 ok "each set of tags has its own turns"
 
 shoal 1 invite --client --allow read | "$SHOAL" login --as reader >/dev/null || fail "no login"
