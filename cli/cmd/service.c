@@ -224,28 +224,29 @@ static void name_counter(const struct service_command *s, char out[SHOAL_SPACE_N
     (void)snprintf(out, SHOAL_SPACE_NAME_MAX, "%.*s" TURN_SUFFIX "%s", (int)size, s->given.name, hash);
 }
 
-/* Advances the round-robin counter of the selected tags. A client that may not do so gets a random turn. */
+/* Advances the round-robin counter of the selected tags. If the login's prefixes do not cover that, it advances the
+ * counter of the service. A login that may only read gets a random turn. */
 static int next_turn(struct service_command *s, uint64_t *ret_turn) {
-    char name[SHOAL_SPACE_NAME_MAX];
-    const struct shoal_key *key;
-    struct shoal_op *op;
-    int64_t turn = 0;
-    int rc;
     if (json_array_size(s->given.tags) > 0) {
+        char name[SHOAL_SPACE_NAME_MAX];
+        int64_t turn = 0;
         name_counter(s, name);
-        op = shoal_counter_add(s->shoal, name, 1, NULL);
-        rc = shoal_counter_value(op, &turn, NULL);
-    } else {
-        op = shoal_service_turn(s->shoal, s->given.name);
-        rc = shoal_key_next(op, &key);
-        turn = rc == 0 ? strtoll(key->value, NULL, 10) : 0;
+        struct shoal_op *add = shoal_counter_add(s->shoal, name, 1, NULL);
+        const int rc = shoal_counter_value(add, &turn, NULL);
+        if (rc != SHOAL_ERR_DENIED) {
+            *ret_turn = (uint64_t)turn;
+            return cli_report(add, rc);
+        }
     }
 
+    const struct shoal_key *key;
+    struct shoal_op *op = shoal_service_turn(s->shoal, s->given.name);
+    const int rc = shoal_key_next(op, &key);
     if (rc == SHOAL_ERR_DENIED) {
         *ret_turn = draw(s->count);
         return CLI_DONE;
     }
-    *ret_turn = (uint64_t)turn;
+    *ret_turn = rc == 0 ? strtoull(key->value, NULL, 10) : 0;
     return cli_report(op, rc);
 }
 

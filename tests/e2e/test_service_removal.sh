@@ -88,6 +88,12 @@ expect 0 "turns for a long name" shoal 1 service resolve "$long" --tag blue --pi
 shoal 1 service deregister "$long" 10.0.0.3:1 || fail "it stays"
 ok "each set of tags has its own turns"
 
+shoal 1 invite --client --prefix service/app/web --prefix known-service/app/web |
+    "$SHOAL" login --as narrow >/dev/null || fail "no login"
+turns=$(for _ in $(seq 20); do next -s narrow --tag blue; done | uniq | wc -l)
+[ "$turns" -eq 20 ] || fail "a login for one service does not take turns"
+ok "a login that may not write those counters takes the turns of the service"
+
 shoal 1 invite --client --allow read | "$SHOAL" login --as reader >/dev/null || fail "no login"
 reader_gets() { # ADDRESS [OPTION...]
     local address="$1"
