@@ -101,7 +101,7 @@ int bucket_describe(struct shoal *shoal, const struct shoal_bucket *listed, int 
     return CLI_DONE;
 }
 
-static int read_access(struct shoal *shoal, int *ret_access) {
+int bucket_read_access(struct shoal *shoal, int *ret_access) {
     const struct shoal_client *rights;
     *ret_access = SHOAL_ACCESS_ADMIN;
     if (!shoal_is_remote(shoal)) {
@@ -123,7 +123,7 @@ static bool exceeds(uint64_t count, uint64_t quota) {
 int bucket_find(struct shoal *shoal, const char *name, struct found_bucket *out) {
     const struct shoal_bucket *listed;
     *out = (struct found_bucket){0};
-    TRY(read_access(shoal, &out->access));
+    TRY(bucket_read_access(shoal, &out->access));
     struct shoal_op *op = shoal_bucket_list(shoal, name);
     const int status = shoal_bucket_next(op, &listed);
     if (status != 0) {

@@ -48,6 +48,8 @@ void bucket_description_release(struct bucket_description *bucket);
 bool bucket_is_encrypted(const struct bucket_description *bucket);
 bool bucket_has_default_storage(const struct bucket_description *bucket);
 
+/* Reads the client's enum shoal_access. */
+int bucket_read_access(struct shoal *shoal, int *ret_access);
 /* Completes a row of shoal_bucket_list. Release the description also after a failure, here and below. */
 int bucket_describe(struct shoal *shoal, const struct shoal_bucket *listed, int access, struct bucket_description *out);
 /* It is no error if the bucket is missing. A client with a part of it sees no files. */
@@ -74,6 +76,8 @@ void bucket_add_row(struct bucket_description *bucket, const char *row, const ch
 /* Prints an indented line with the label and the document, unless that is NULL. */
 void bucket_print_rule(FILE *out, const char *label, const json_t *document);
 int bucket_read_rules(struct shoal *shoal, struct bucket_description *bucket);
+/* Returns an operation that removes the rules of a deleted bucket. No later bucket gets them, so it may fail. */
+struct shoal_op *bucket_remove_rules(struct shoal *shoal, const char *name, uint64_t created_ms);
 /* Makes the swarm's rules equal to these, unless they are unknown. The record need not exist yet. */
 int bucket_write_rules(struct shoal *shoal, const struct bucket_description *bucket);
 

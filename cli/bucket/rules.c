@@ -9,6 +9,8 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
+#define REMOVAL_MS 1000 /* The rules are in an arc that the deletion of a bucket does not need otherwise. */
+
 const char *const bucket_access_rules[] = {"public-access", "ownership", "minio-mode", "policy", "acl", NULL};
 
 const char *bucket_rule_row(const struct bucket_description *bucket, const char *rule, char out[SHOAL_KEY_MAX + 1]) {
@@ -68,6 +70,14 @@ int bucket_read_rules(struct shoal *shoal, struct bucket_description *bucket) {
     char prefix[SHOAL_KEY_MAX + 1];
     TRY(read_rows(shoal, bucket_rule_row(bucket, "", prefix), bucket));
     return read_rows(shoal, bucket_rule_row(bucket, BUCKET_RULE_EVENTS, prefix), bucket);
+}
+
+struct shoal_op *bucket_remove_rules(struct shoal *shoal, const char *name, uint64_t created_ms) {
+    char rows[SHOAL_KEY_MAX + 1];
+    (void)snprintf(rows, sizeof(rows), S3_BUCKET_ROW_FORMAT, name, created_ms, "");
+    struct shoal_op *op =
+        shoal_kv_remove(shoal, S3_CONFIG_SPACE, rows, SHOAL_OPTIONS(shoal_write_options, .prefix = true));
+    return shoal_op_set_timeout(op, REMOVAL_MS);
 }
 
 static int put_rule(struct shoal *shoal, struct bucket_description *stored, const char *rule, json_t *document) {

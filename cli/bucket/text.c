@@ -13,7 +13,8 @@
 #define PERIOD_DIGITS_MAX 5
 #define DAYS_MAX 36500
 #define YEARS_MAX 100
-#define AFTER_MS_MAX ((uint64_t)DAYS_MAX * 24 * 3600 * 1000)
+#define DAY_MS ((uint64_t)24 * 3600 * 1000)
+#define AFTER_MS_MAX (DAYS_MAX * DAY_MS)
 
 static const char *const versioning_names[] = {"off", "enabled", "suspended"};
 static const char *const retention_names[] = {"none", "governance", "compliance"};
@@ -122,6 +123,31 @@ static int take_compress(const char *text, struct shoal_storage_policy *policy) 
     return on || off ? 0 : ERR_INVALID;
 }
 
+static int take_public(const char *text, struct bucket_rule_settings *rules) {
+    rules->sets_public = true;
+    return parse_switch(text, &rules->is_public);
+}
+
+/* A lifecycle rule counts whole days. Rounding down would delete files early, and rounding up would keep them. */
+static int take_expire(const char *text, struct bucket_rule_settings *rules) {
+    uint64_t ms = 0;
+    bool is_on = true;
+    rules->sets_expiry = true;
+    rules->expire_days = 0;
+    if (strcasecmp(text, "never") == 0 || strcasecmp(text, "none") == 0) {
+        return 0;
+    }
+    if (parse_switch(text, &is_on) == 0 && !is_on) {
+        return 0;
+    }
+    TRY(parse_duration(text, &ms));
+    if (ms == 0 || ms % DAY_MS != 0 || ms > AFTER_MS_MAX) {
+        return ERR_INVALID;
+    }
+    rules->expire_days = (uint32_t)(ms / DAY_MS);
+    return 0;
+}
+
 static void show_duration(FILE *out, uint64_t ms, const char *zero) {
     char text[FORMAT_DURATION_MAX];
     format_duration(ms, text);
@@ -208,6 +234,9 @@ static const struct bucket_setting settings[] = {
     {"after", "give the age at which files are coded, such as 12h or 30d, or 0 to code them as they are written",
      show_after, .take_storage = take_after},
     {"compress", "give zstd or none", show_compress, .take_storage = take_compress},
+    {"public", "give yes or no", NULL, .take_rule = take_public},
+    {"expire", "give the age at which files are deleted, in whole days, such as 7d, 4w or 1y, or never", NULL,
+     .take_rule = take_expire},
 };
 
 const struct bucket_setting *bucket_setting_named(const char *key, size_t size) {
@@ -293,6 +322,9 @@ void bucket_print_settings(struct json_writer *w, const struct shoal_bucket *buc
                            const struct shoal_storage_policy *policy) {
     json_open_object(w, "settings");
     for (size_t i = 0; i < COUNT_OF(settings); i++) {
+        if (!settings[i].show) {
+            continue;
+        }
         putc('"', json_start_value(w, settings[i].key));
         settings[i].show(w->out, bucket, policy); /* No value has a character to escape. */
         putc('"', w->out);

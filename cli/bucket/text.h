@@ -7,14 +7,25 @@
 #include "cli/lib/shoal_storage.h"
 #include "cli/term/json.h"
 
+#define BUCKET_RULES_NEED_PLAIN \
+    "public= and expire= are applied by an S3 gateway, which has no key for an encrypted bucket"
+
+/* The settings that are stored as S3 rules (cli/gateways/s3/buckets/rule_change.h). */
+struct bucket_rule_settings {
+    bool sets_public, sets_expiry;
+    bool is_public;
+    uint32_t expire_days; /* 0: never */
+};
+
 struct bucket_setting {
     const char *key, *remedy;
-    /* Prints the value in a form that the setting accepts, or "off". */
+    /* Prints the value in a form that the setting accepts, or "off". It is NULL with `take_rule`. */
     void (*show)(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
     /* One of these is set. Each returns 0 or ERR_INVALID. */
     int (*take)(const char *text, struct shoal_bucket_settings *s);
     int (*take_record)(const char *text, struct shoal_bucket_options *o);
     int (*take_storage)(const char *text, struct shoal_storage_policy *p);
+    int (*take_rule)(const char *text, struct bucket_rule_settings *r);
 };
 
 /* Returns NULL if there is none. */
@@ -33,7 +44,7 @@ const char *bucket_compression_name(int compression);
 /* Prints the members of a JSON object, without its braces. */
 void bucket_print_members(struct json_writer *w, const struct shoal_bucket *bucket,
                           const struct shoal_storage_policy *policy);
-/* Adds the member "settings", an object with the text of each setting. */
+/* Adds the member "settings", an object with the text of each setting that has `show`. */
 void bucket_print_settings(struct json_writer *w, const struct shoal_bucket *bucket,
                            const struct shoal_storage_policy *policy);
 

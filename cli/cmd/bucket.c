@@ -3,10 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/bucket/description.h"
 #include "cli/bucket/keys.h"
 #include "cli/bucket/sse.h"
 #include "cli/bucket/text.h"
 #include "cli/bucket/warnings.h"
+#include "cli/gateways/s3/buckets/rule_commands.h"
 #include "cli/term/format.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/json.h"
@@ -19,7 +21,7 @@
 #include "cli/tree/list/stored_sum.h"
 #include "crypto/minmax.h"
 
-#define OPERANDS_MAX 13
+#define OPERANDS_MAX 15
 #define KEYS_SIZE 256
 #define CODED_REPLICAS_MIN 3
 #define TWO_PARITIES_REPLICAS 5
@@ -29,9 +31,10 @@ struct bucket_command {
     struct cli_args *args;
     struct shoal *shoal;
     const char *bucket;
-    bool json, stored, encrypt;
+    bool json, stored, encrypt, yes;
     bool sets_limits, sets_storage; /* a setting of that kind was given */
     struct shoal_bucket_options record;
+    struct bucket_rule_settings rules;
 };
 
 /* ---- settings ---------------------------------------------------------------------------------------------------- */
@@ -136,6 +139,8 @@ static int check_settings(struct bucket_command *c) {
             rc = setting->take(value, &settings);
         } else if (setting->take_record) {
             rc = setting->take_record(value, &c->record);
+        } else if (setting->take_rule) {
+            rc = setting->take_rule(value, &c->rules);
         } else {
             c->sets_storage = true;
             rc = setting->take_storage(value, &policy);
@@ -147,6 +152,9 @@ static int check_settings(struct bucket_command *c) {
 
     if (!bucket_record_complete(&c->record)) {
         return cli_refuse(c->args, "bucket: object-lock= needs versioning=enabled");
+    }
+    if (c->encrypt && (c->rules.is_public || c->rules.expire_days > 0)) {
+        return cli_refuse(c->args, "bucket: " BUCKET_RULES_NEED_PLAIN);
     }
     return CLI_END;
 }
@@ -215,8 +223,24 @@ struct bucket_details {
     const char *layout; /* NULL: unknown */
     bool encrypted;
     int sse;
+    int access; /* of the client */
     uint64_t stored_bytes;
 };
+
+/* `w` is NULL for text. Unknown rules are null in JSON, so that no program takes them for none. */
+static void print_rules(const struct bucket_command *c, const struct shoal_bucket *bucket,
+                        const struct bucket_details *details, struct json_writer *w) {
+    const bool is_admin = details->access == SHOAL_ACCESS_ADMIN;
+    if (is_admin && s3_rules_print(c->shoal, bucket, w)) {
+        return;
+    }
+    if (w) {
+        JSON_PUT(w, json_text("rules", NULL));
+    } else {
+        printf("unknown   its S3 rules, such as public access and expiry, which %s\n",
+               is_admin ? "cannot be read now" : "need admin access");
+    }
+}
 
 static void print_json(const struct bucket_command *c, const struct shoal_bucket *bucket,
                        const struct shoal_storage_policy *policy, const struct bucket_details *details) {
@@ -228,6 +252,7 @@ static void print_json(const struct bucket_command *c, const struct shoal_bucket
     JSON_PUT(&writer, json_if(details->encrypted, json_bool("encrypted", true)),
              json_if(c->stored, json_uint("stored_size", details->stored_bytes)),
              json_text("sse", bucket_sse_name(details->sse)));
+    print_rules(c, bucket, details, &writer);
     json_end(&writer);
 }
 
@@ -331,6 +356,7 @@ static int find_details(struct bucket_command *c, struct bucket_details *out) {
     struct shoal_key_id key_id;
     TRY(bucket_keys_find_id(c->shoal, c->bucket, &key_id, &out->encrypted));
     TRY(bucket_sse_find(c->shoal, c->bucket, &out->sse));
+    TRY(bucket_read_access(c->shoal, &out->access));
     out->layout = fs_layout_name(c->shoal, c->bucket);
     if (!c->stored) {
         return CLI_DONE;
@@ -404,6 +430,7 @@ static int bucket_stat(struct bucket_command *c) {
     if (bucket.settings.bytes_max > 0) {
         printf("at most   %s\n", most);
     }
+    print_rules(c, &bucket, &details, NULL);
     return 0;
 }
 
@@ -512,6 +539,7 @@ static void warn_of_settings(struct bucket_command *c, const struct shoal_bucket
 
 static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket, bool creates) {
     const bool creates_fs = c->record.layout == SHOAL_LAYOUT_FS;
+    const bool sets_rules = c->rules.sets_public || c->rules.sets_expiry;
     struct shoal_storage_policy policy = {0};
     if (c->sets_storage) {
         TRY(find_storage(c, c->bucket, &policy));
@@ -522,6 +550,9 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket,
     }
     take_settings(c, &bucket->settings);
     c->record.size = sizeof(c->record);
+    if (sets_rules) {
+        TRY(s3_rules_check(c->shoal, c->bucket, c->rules, c->yes));
+    }
     if (c->encrypt) {
         TRY(bucket_keys_create(c->shoal, c->bucket));
     }
@@ -540,6 +571,9 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket,
     }
     if (creates && !creates_fs && !c->encrypt && !sets_record(c)) {
         TRY(send_record(c, &bucket->record));
+    }
+    if (sets_rules) { /* They come last, so that versioning or keep= of the same command protects expired files. */
+        TRY(s3_rules_apply(c->shoal, c->bucket, c->rules, c->yes));
     }
     warn_of_settings(c, bucket, &policy);
     return CLI_DONE;
@@ -628,7 +662,11 @@ static int bucket_rm(struct bucket_command *c) {
     }
     TRY(cli_report_last(rc));
     TRY(abort_uploads(c));
-    return send_settings(c, NULL);
+    TRY(send_settings(c, NULL));
+    if (bucket.record.created_ms != 0) {
+        (void)shoal_finish(bucket_remove_rules(c->shoal, c->bucket, bucket.record.created_ms));
+    }
+    return CLI_DONE;
 }
 
 /* ---- keys -------------------------------------------------------------------------------------------------------- */
@@ -721,6 +759,9 @@ static int bucket_run(struct cli_args *args) {
     if (c.stored && verb->run != bucket_stat) {
         return cli_refuse(args, "bucket: --stored applies only to stat");
     }
+    if (c.yes && verb->run != bucket_create && verb->run != bucket_set) {
+        return cli_refuse(args, "bucket: --yes applies only to create and set");
+    }
     if (cli_expect_operands(args, verb->least, verb->most) == CLI_STOP) {
         return args->exit;
     }
@@ -754,7 +795,8 @@ static const struct cli_option options[] = {
      "Print {name, files, size, kept_versions, kept_size, versions, keep_seconds, files_max, size_max, class, "
      "after_seconds, compress} for each bucket. One that was created explicitly adds {created, owner, versioning, "
      "object_lock}, and a default retention {retention, retention_days, retention_years}. stat adds {layout, sse}, and "
-     "{encrypted} for an encrypted bucket.",
+     "{encrypted} for an encrypted bucket. It also adds {public, all_public, expires, expire_days, expiry_stalled, "
+     "share_links, rules: [{kind, text}]}, or only rules: null if those are unknown.",
      CLI_FLAG(struct bucket_command, json)},
     {"encrypt", 0, NULL,
      "Encrypt the names and the content of the new bucket on its clients, and print its recovery key.",
@@ -762,15 +804,16 @@ static const struct cli_option options[] = {
     {"stored", 0, NULL,
      "Add the files' disk space on all nodes together, or the field stored_size. This takes a request per file.",
      CLI_FLAG(struct bucket_command, stored)},
+    {"yes", 0, NULL, "Confirm that expire= deletes the bucket's existing files.", CLI_FLAG(struct bucket_command, yes)},
     {0}};
 
 const struct cli_command command_bucket = {
     .name = "bucket",
-    .summary = "list buckets, and set their quotas, retention, coding and compression",
+    .summary = "list buckets, and set their quotas, public access, expiry and storage",
     .synopsis = "  shoal bucket [-d DIR] [--json] ls\n"
                 "  shoal bucket [-d DIR] [--json] [--stored] stat BUCKET\n"
                 "  shoal bucket [-d DIR] create [--encrypt] BUCKET [SETTING=VALUE...]\n"
-                "  shoal bucket [-d DIR] set BUCKET SETTING=VALUE...\n"
+                "  shoal bucket [-d DIR] set [--yes] BUCKET SETTING=VALUE...\n"
                 "  shoal bucket [-d DIR] rm BUCKET\n"
                 "  shoal bucket [-d DIR] key export|import|forget BUCKET\n",
     .options = options,
@@ -786,6 +829,10 @@ const struct cli_command command_bucket = {
         "'key import' reads it from standard input on another machine, and 'key forget' stops using it.\n\n"
         "sse=default lets S3 gateways, and clients with $SHOAL_S3_SSE_KEYS_FILE, encrypt new files with\n"
         "SSE-S3; see 'shoal sse-key'. sse=required also refuses plain text. The default is sse=off.\n\n"
+        "public=yes lets anyone read the files through an S3 gateway, but not list them. The default is no.\n\n"
+        "expire=TIME deletes each file TIME after its upload, such as 7d or 1y, while an S3 gateway runs. The\n"
+        "default is never. In a bucket with files, a new or shorter TIME prints how many are already due, and\n"
+        "needs --yes. Neither setting changes the rules of S3 clients; 'stat' shows those too.\n\n"
         "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n\n"
         "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
         "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"
@@ -808,6 +855,7 @@ const struct cli_command command_bucket = {
         "eighth. The default is none. Sizes, digests and quotas refer to the uncompressed content.\n\n"
         "Examples:\n\n"
         "    shoal bucket set backup keep=30d\n"
+        "    shoal bucket create downloads public=yes expire=7d\n"
         "    shoal bucket create video class=coded\n",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = bucket_run,

@@ -150,7 +150,10 @@ static const struct cli_option options[] = {
      "Create a key and its buckets for each line of FILE or of $SHOAL_KEYS: ACCESS_KEY SECRET_KEY "
      "BUCKET[/PREFIX][:read|write|owner],...",
      CLI_TEXT(struct serve_settings, keys_file)},
-    {"buckets", 0, "NAME,...", "Create these buckets, unless they exist.", CLI_TEXT(struct serve_settings, buckets)},
+    {"buckets", 0, "NAME,...",
+     "Create these buckets, unless they exist. A new one gets the public= and expire= of 'shoal bucket' that follow "
+     "its name, as in 'photos public=yes, logs expire=7d'.",
+     CLI_TEXT(struct serve_settings, buckets)},
     {"s3-listen", 0, "HOST:PORT", "Serve S3 here (default " S3_ADDRESS ").",
      CLI_TEXT(struct serve_settings, s3_listen)},
     {"web-listen", 0, "HOST:PORT", "Serve the dashboard here (default " WEB_ADDRESS ").",

@@ -178,14 +178,12 @@ static const char *read_upgrade(struct node_options *o, const char *value) {
 }
 
 static const char *read_discovery(struct node_options *o, const char *value) {
-    static const char *const words[] = {"off", "on", "false", "true", "no", "yes", "0", "1"};
-    for (size_t i = 0; i < COUNT_OF(words); i++) {
-        if (strcasecmp(value, words[i]) == 0) {
-            o->no_discovery = i % 2 == 0;
-            return NULL;
-        }
+    bool is_on;
+    if (parse_switch(value, &is_on) != 0) {
+        return "expected on or off";
     }
-    return "expected on or off";
+    o->no_discovery = !is_on;
+    return NULL;
 }
 
 static const char *read_log(struct node_options *o, const char *value) {

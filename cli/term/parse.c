@@ -225,6 +225,17 @@ int parse_count(const char *text, uint64_t least, uint64_t most, uint64_t *ret_c
     return 0;
 }
 
+int parse_switch(const char *text, bool *ret_is_on) {
+    static const char *const words[] = {"no", "yes", "n", "y", "off", "on", "false", "true", "0", "1"};
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
+        if (strcasecmp(text, words[i]) == 0) {
+            *ret_is_on = i % 2 == 1;
+            return 0;
+        }
+    }
+    return ERR_INVALID;
+}
+
 int parse_version(const char *text, uint8_t ret_version[VERSION_SIZE]) {
     CHECK(text);
     if (strlen(text) != HEX_SIZE(VERSION_SIZE) - 1) {

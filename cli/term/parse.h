@@ -4,6 +4,7 @@
 #ifndef SHOAL_PARSE_H
 #define SHOAL_PARSE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -19,6 +20,8 @@ int parse_rate(const char *text, uint64_t *ret_bytes_per_second);
 int parse_duration(const char *text, uint64_t *ret_ms);
 /* A decimal number from least to most. */
 int parse_count(const char *text, uint64_t least, uint64_t most, uint64_t *ret_count);
+/* "yes", "y", "on", "true" or "1", or the opposites of these, in either case. */
+int parse_switch(const char *text, bool *ret_is_on);
 /* 32 hex digits, as `shoal stat` shows them. */
 int parse_version(const char *text, uint8_t ret_version[VERSION_SIZE]);
 /* The last component of a path; ERR_INVALID if it is empty, "." or "..". */

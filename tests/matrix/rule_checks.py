@@ -223,6 +223,38 @@ def set_lifecycle(bed, kind, selector):
     bed.s3.delete_bucket_lifecycle(Bucket=bucket.name)
 
 
+def set_public(bed, kind, client):
+    bucket = Bucket(bed, kind)
+    sample = bucket.store()
+    bucket.configure(client, "public=yes", bucket.causes(ENCRYPTED))
+
+    def get(path):
+        return bed.gateway.raw("GET", path, key=None)
+
+    if kind.sse != "customer":  # Such a file needs its key in each request.
+        wait_for("the file is public", lambda: get(f"/{sample.name}").status == 200)
+        compare({"content": get(f"/{sample.name}").body}, sample.file)
+    assert get(f"/{bucket.name}").status == 403, "the listing is public"
+    bucket.configure(client, "public=no")
+    wait_for("the file is private", lambda: get(f"/{sample.name}").status == 403)
+
+
+def set_expire(bed, kind, client):
+    """tests/s3/test_bucket_rules.py moves the clocks, and sees the files go."""
+    bucket = Bucket(bed, kind)
+    if kind.name == "implicit":  # It has a file.
+        with must_refuse(["confirm"], lambda: bed.settings(bucket.name)):
+            client(bed.admin).configure(bucket.name, "expire=7d")
+    bucket.configure(client, "expire=7d", bucket.causes(ENCRYPTED))
+
+    def is_announced():
+        stored = bed.s3.put_object(Bucket=bucket.name, Key="file")
+        return "shoal-expire" in stored.get("Expiration", "")
+
+    wait_for("the gateway has the rule", is_announced)
+    bucket.configure(client, "expire=never")
+
+
 def set_notification(bed, kind):
     bucket = Bucket(bed, kind)
     (rule,) = NOTIFICATION["QueueConfigurations"]
@@ -308,6 +340,7 @@ def cells():
     yield from itertools.product(
         [set_keep, set_size, set_several, set_contradiction], kinds, setters
     )
+    yield from itertools.product([set_public, set_expire], kinds, setters)
     # The stored size of a file in a file system cannot be read. SSE-C is no property of a bucket.
     measurable = [kind for kind in kinds if not kind.is_fs and kind.sse != "customer"]
     yield from itertools.product([set_coded, set_compressed], measurable, setters)

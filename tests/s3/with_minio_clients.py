@@ -66,14 +66,45 @@ def test_minio_py(gateway, s3, bucket):
     assert (listed.metadata["X-Amz-Meta-Name"], listed.tags) == ("value", {"t": "1"})
 
 
-def test_mc(gateway, bucket, tmp_path):
-    def mc(*arguments):
+@pytest.fixture
+def mc(gateway, tmp_path):
+    def run(*arguments):
         command = ["mc", "--config-dir", tmp_path / "mc", *arguments]
         return subprocess.check_output(command, text=True, timeout=LIMIT_S, env=os.environ | {"MC_UPDATE": "off"})
 
+    run("alias", "set", "--", "new", gateway.url, gateway.key.access_key, gateway.key.secret_key)
+    return run
+
+
+def test_mc_and_the_settings_of_a_bucket_agree(swarm, mc, bucket) -> None:
+    target = f"new/{bucket}"
+
+    def settings() -> tuple[bool, int]:
+        found = json.loads(swarm.shoal("bucket", "stat", "--json", bucket))
+        return found["all_public"], found["expire_days"]
+
+    def rules() -> list[dict]:
+        mc("tag", "set", target, "a=b")  # The gateway then has all earlier changes.
+        return json.loads(mc("ilm", "rule", "export", target))["Rules"]
+
+    swarm.shoal("bucket", "set", bucket, "public=yes", "expire=7d")
+    assert [(rule["ID"], rule["Expiration"]) for rule in rules()] == [("shoal-expire", {"Days": 7})]
+    assert json.loads(mc("anonymous", "get-json", target))["Statement"][0]["Action"] == ["s3:GetObject"]
+    mc("ilm", "rule", "edit", "--id", "shoal-expire", "--expire-days", "9", target)
+    mc("ilm", "rule", "add", "--expire-days", "30", target)
+    mc("anonymous", "set", "upload", f"{target}/inbox")
+    assert settings() == (True, 9)
+    assert b"stays public" in swarm.run("bucket", "set", bucket, "public=no").stderr
+    assert b"after 30d" in swarm.run("bucket", "set", bucket, "expire=never").stderr
+    assert settings() == (False, 30) and len(rules()) == 1
+    assert "upload" in mc("anonymous", "get", f"{target}/inbox")
+    mc("anonymous", "set", "download", target)
+    assert settings() == (True, 30)
+
+
+def test_mc(mc, bucket, tmp_path):
     (tmp_path / "files").mkdir()
     (tmp_path / "files/a").write_text("a")
-    mc("alias", "set", "--", "new", gateway.url, gateway.key.access_key, gateway.key.secret_key)
     assert "is ready" in mc("ready", "new")
     assert "is ready" in mc("ready", "--cluster-read", "new")
     with pytest.raises(subprocess.CalledProcessError) as refusal:

@@ -10,6 +10,9 @@ import {
     NARROW, WIDE, accessibilityFaults, button, dialog, launchBrowser, logIn, openPage, overflowPx, row, verdictIs,
     visit,
 } from './browser.js';
+import {
+    changeKeyRights, confirmLastingChanges, createPublicBucket, findNoControlsAsWriter, removeBucket,
+} from './bucket_steps.js';
 import { NODES, pretendLargeSwarm } from './large_swarm.js';
 import { pdfFile, videoFile, wavFile } from './media.js';
 import { CAN_RUN_AGENTS, Swarm, waitFor } from './swarm.js';
@@ -483,15 +486,31 @@ function removalTests() {
 
 function settingsTests() {
     test('a bad bucket setting shows its error, and a good one is saved', async () => {
+        await swarm.put('limited/file', 'text');
         await visit(page, 'files');
-        await button(page, 'Settings docs').click();
-        await dialog(page).locator('[name=size]').fill('plenty');
+        await button(page, 'Settings limited').click();
+        await dialog(page).locator('[name=size]').fill('0.5');
+        await dialog(page).locator('[name=size-unit]').selectOption('bytes');
         await button(page, 'Save').click();
         await dialog(page).locator('.failure', { hasText: 'size' }).waitFor();
-        await dialog(page).locator('[name=size]').fill(' 2 GB ');
+        await dialog(page).locator('[name=size-unit]').selectOption('GB');
         await confirm('Save');
-        assert.equal((await swarm.json(['bucket', 'stat', 'docs'])).size_max, 2e9);
+        assert.equal((await swarm.json(['bucket', 'stat', 'limited'])).size_max, 5e8);
     });
+
+    for (const viewport of [WIDE, NARROW]) {
+        test(`at ${viewport.width} pixels, an admin manages a public bucket with expiry, and a key`, async () => {
+            const [name, full] = [`downloads-${viewport.width}`, `archive-${viewport.width}`];
+            const admin = await logIn(browser, await swarm.loginLink(), { viewport });
+            await createPublicBucket(swarm, admin, name);
+            await confirmLastingChanges(swarm, admin, name, full);
+            await changeKeyRights(swarm, admin, name, full);
+            await findNoControlsAsWriter(swarm, browser, name, viewport);
+            await removeBucket(swarm, admin, name);
+            assert.deepEqual(admin.problems, []);
+            await admin.context().close();
+        });
+    }
 }
 
 function markupTests() {

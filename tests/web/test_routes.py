@@ -42,7 +42,8 @@ SAMPLES = {
     "POST /api/nodes/remove": {"node": 3, "force": True},
     "DELETE /api/tickets": {"id": NO_VERSION},
     "POST /api/buckets": {"name": "secret-new"},
-    "PATCH /api/buckets": {"name": "secret", "settings": {"files": "1"}},
+    "PATCH /api/buckets": {"name": "secret", "settings": {"files": "1", "public": "yes"}},
+    "DELETE /api/buckets": {"name": "secret-empty"},
     "GET /api/files": {"prefix": "secret/"},
     "GET /api/file": {"name": "secret/file"},
     "DELETE /api/file": {"name": "secret/file"},
@@ -69,6 +70,7 @@ SAMPLES = {
     "GET /api/job/log": {"pool": "secret", "name": "secret-job"},
     "DELETE /api/clients": {"name": "reader"},
     "POST /api/s3-keys": {"name": "secret-new"},
+    "PATCH /api/s3-keys": {"name": "secret-key", "rights": {"*": "owner"}},
     "DELETE /api/s3-keys": {"name": "secret-key"},
 }
 PUBLIC = ("GET /healthz", "GET /", "GET /assets/*")
@@ -98,6 +100,7 @@ def setUpModule():
     admin.ok("PUT /api/content", b"secret old", name="secret/file")
     admin.ok("PUT /api/content", b"secret content", name="secret/file")
     admin.ok("POST /api/s3-keys", name="secret-key")
+    admin.ok("POST /api/buckets", name="secret-empty")
     SAMPLES["DELETE /api/shares"]["id"] = admin.ok("POST /api/share", name="secret/file")["id"]
     shoal("kv", "put", "secret/space", "secret-key", "secret-value")
     shoal("kv", "put", "secret/.shoal-sync", "secret-id", '{"format":1,"machine":"secret","problems":{"hold":{"count":2}}}')
@@ -929,8 +932,9 @@ class Files(Case):
         self.expect(400, admin.send("PATCH /api/buckets", {"name": "kept", "settings": {"versions": 1, "after": "1d"}}))
         bucket = next(b for b in admin.ok("GET /api/buckets")["buckets"] if b["name"] == "kept")
         self.assertLessEqual(wanted.items(), bucket.pop("settings").items())
-        self.assertIs(bucket.pop("public"), False)
-        self.assertEqual(bucket | {"layout": "flat", "sse": "off"}, shoal_json("bucket", "stat", "kept"))
+        self.assertIs(bucket["public"], False)
+        details = {"layout": "flat", "sse": "off", "expiry_stalled": False, "share_links": 0}
+        self.assertEqual(bucket | details, shoal_json("bucket", "stat", "kept"))
         stored = [writer.ok("PUT /api/content", text, name="kept/f")["version"] for text in (b"1", b"2", b"3")]
         writer.ok("PUT /api/content", b"other", name="kept/f2")
         self.assertEqual([v["version"] for v in reader.ok("GET /api/versions", name="kept/f")["versions"]], stored[::-1])
@@ -942,6 +946,36 @@ class Files(Case):
         self.assertEqual(shoal("cat", "kept/f"), "1")
         admin.ok("PATCH /api/buckets", name="kept", settings={"versioning": "enabled"})
         self.assertEqual(shoal_json("bucket", "stat", "kept")["versioning"], "enabled")
+
+    def test_an_expiry_needs_a_confirmation_and_only_an_admin_sees_the_rules(self):
+        writer.ok("PUT /api/content", b"1", name="aging/f")
+        change = {"name": "aging", "settings": {"expire": "7 days", "public": True, "files": 9}}
+        with self.nothing_changes():
+            self.assertIn("0 of 1 file", admin.ok("PATCH /api/buckets", **change, dry_run=True, confirm=True)["deletion"])
+            self.expect(409, admin.send("PATCH /api/buckets", change))
+        self.assertIn("no S3 gateway", admin.ok("PATCH /api/buckets", **change, confirm=True)["warning"])
+        listing = reader.ok("GET /api/buckets", name="aging")
+        (bucket,) = listing["buckets"]
+        self.assertEqual([bucket[name] for name in ("all_public", "expire_days", "files_max")], [True, 7, 9])
+        self.assertTrue(listing["expiry_stalled"])
+        self.assertNotIn("rules", bucket)
+
+    def test_only_an_empty_bucket_is_removed(self):
+        shoal("bucket", "create", "leaving", "public=yes", "files=9")
+        writer.ok("PUT /api/content", b"1", name="leaving/f")
+        self.assertIn(b"has files", self.expect(409, admin.send("DELETE /api/buckets", {"name": "leaving"})).body)
+        writer.ok("DELETE /api/file", name="leaving/f")
+        refusal = self.expect(409, admin.send("DELETE /api/buckets", {"name": "leaving"})).json()["error"]["message"]
+        shoal(*re.search("'shoal (.*)'", refusal)[1].split())
+        admin.ok("POST /api/s3-keys", name="uploader", bucket="leaving")
+        for key in "ab":
+            send_to_gateway("uploader", "POST", f"leaving/{key}?uploads=")
+        shoal("bucket", "create", "leaving-tree", "layout=fs")
+        for name in "leaving", "leaving-tree":
+            admin.ok("DELETE /api/buckets", name=name)
+            self.expect(404, admin.send("DELETE /api/buckets", {"name": name}))
+        self.assertNotIn("bucket/leaving/", shoal("kv", "ls", "s3-system/config"))
+        admin.ok("DELETE /api/s3-keys", name="uploader")
 
     def test_a_share_link_gives_one_version_of_one_file(self):
         writer.ok("PUT /api/content", b"shared", name="files/a b&c")
@@ -1115,7 +1149,15 @@ class Access(Case):
         self.assertIn(b"key/alice", rows)
         self.assertNotIn(key["secret_key"].encode(), rows)
         self.expect(409, admin.send("POST /api/s3-keys", {"name": "alice"}))
+        for rights in {}, [], {"photos": "all"}, {"photos/a/": "owner"}, {"logs": "read", "Photos": "read"}:
+            self.expect(400, admin.send("PATCH /api/s3-keys", {"name": "alice", "rights": rights}))
+        admin.ok("PATCH /api/s3-keys", name="alice", rights={"photos": "owner", "logs": "write"}, create_buckets=True)
+        admin.ok("PATCH /api/s3-keys", name="alice", rights={"photos": "read", "photos/2026/": "deny", "logs": "none"})
+        rules = [("", ["read"], []), ("2026/", [], ["read", "write"])]
+        rights = [{"bucket": "photos", "prefix": prefix, "allow": allow, "deny": deny} for prefix, allow, deny in rules]
+        self.assertEqual(shoal_json("key", "show", "--secret", "alice"), key | {"rights": rights, "create_buckets": True})
         admin.ok("DELETE /api/s3-keys", name="alice")
+        self.expect(404, admin.send("PATCH /api/s3-keys", {"name": "alice", "create_buckets": True}))
         self.expect(404, admin.send("DELETE /api/s3-keys", {"name": "alice"}))
 
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/bucket/review.h"
-#include "cli/gateways/s3/buckets/bucket.h"
+#include "cli/gateways/s3/buckets/rule_change.h"
 #include "cli/cmd/serve/key_list_internal.h"
 #include "cli/term/connect.h"
 #include "cli/term/member_args.h"
@@ -17,13 +17,59 @@
 
 enum row_state { ROW_MISSING, ROW_SAME, ROW_DIFFERENT };
 
+struct serve_bucket {
+    const char *name;
+    const char *words; /* its settings as they were given, each after a blank */
+    struct bucket_rule_settings rules;
+    struct serve_bucket *next;
+};
+
+static int read_setting(struct serve_declared *d, struct serve_bucket *bucket, const char *word) {
+    const size_t size = strcspn(word, "=");
+    const struct bucket_setting *setting = bucket_setting_named(word, size);
+    if (!bucket || !setting || !setting->take_rule) {
+        return cli_refuse(d->args, "serve: '%s': only public= and expire= can follow the name of a bucket", word);
+    }
+    if (strstr(bucket->words, setting->key)) {
+        return cli_refuse(d->args, "serve: bucket %s: give %s= once", bucket->name, setting->key);
+    }
+    if (setting->take_rule(word + size + 1, &bucket->rules) != 0) {
+        return cli_refuse(d->args, "serve: bucket %s: '%s': %s", bucket->name, word, setting->remedy);
+    }
+    bucket->words = http_arena_printf(&d->settings->arena, "%s %s", bucket->words, word);
+    return CLI_END;
+}
+
+static int read_buckets(struct serve_declared *d) {
+    struct http_arena *arena = &d->settings->arena;
+    struct serve_bucket *last = NULL, **link = &d->buckets;
+    const char *list = d->settings->buckets ? d->settings->buckets : "";
+    for (const char *word = serve_next_item(arena, &list); word; word = serve_next_item(arena, &list)) {
+        if (strchr(word, '=')) {
+            if (read_setting(d, last, word) == CLI_STOP) {
+                return CLI_STOP;
+            }
+            continue;
+        }
+        if (!s3_bucket_name_is_valid(word)) {
+            return cli_refuse(d->args,
+                              "serve: '%s' is not a bucket name; use 3 to 63 lowercase letters, digits, dots and "
+                              "hyphens, with a letter or a digit at both ends",
+                              word);
+        }
+        last = *link = http_arena_alloc(arena, sizeof(*last));
+        *last = (struct serve_bucket){.name = word, .words = ""};
+        link = &last->next;
+    }
+    return CLI_END;
+}
+
 int serve_declared_check(struct serve_declared *d) {
     struct serve_settings *settings = d->settings;
     const char *problem = NULL;
     if (settings->access_key) {
         problem = s3_key_import_problem(settings->access_key, settings->secret_key);
     }
-    const char *list = settings->buckets ? settings->buckets : "";
     if (problem) {
         return cli_refuse(d->args, "serve: %s", problem);
     }
@@ -37,16 +83,7 @@ int serve_declared_check(struct serve_declared *d) {
     if (settings->access_key && s3_key_secret_is_padded(settings->secret_key)) {
         cli_warning_for("serve", S3_PADDED_SECRET "; if that is a mistake, remove it and restart");
     }
-    for (const char *name = serve_next_item(&settings->arena, &list); name;
-         name = serve_next_item(&settings->arena, &list)) {
-        if (!s3_bucket_name_is_valid(name)) {
-            return cli_refuse(d->args,
-                              "serve: '%s' is not a bucket name; use 3 to 63 lowercase letters, digits, dots and "
-                              "hyphens, with a letter or a digit at both ends",
-                              name);
-        }
-    }
-    return CLI_END;
+    return read_buckets(d);
 }
 
 /* A new secret replaces the stored one: an operator who changes it expects the old one to stop working for good. */
@@ -142,6 +179,56 @@ static int declare_bucket(struct shoal *shoal, const char *name, const char *own
     return cli_report_last(rc == SHOAL_ERR_EXISTS ? 0 : rc);
 }
 
+static int find_if_new(struct shoal *shoal, const char *name, bool *ret_is_new) {
+    const struct shoal_bucket *bucket;
+    struct shoal_op *op = shoal_bucket_head(shoal, name);
+    int status = shoal_bucket_next(op, &bucket);
+    if (status == SHOAL_ERR_NO_BUCKET) { /* Commands may have stored files without a record. */
+        shoal_op_free(op);
+        op = shoal_bucket_list(shoal, name);
+        status = shoal_bucket_next(op, &bucket);
+    }
+    *ret_is_new = status != 0 || !s3_bucket_is_visible(bucket);
+    return cli_end_lookup(op, status);
+}
+
+/* Only a new bucket gets its settings. Nobody watches a restart, so it must neither delete existing files, nor publish
+ * a bucket again that an operator has closed. No result keeps the gateway from starting. */
+static void declare_rules(struct shoal *shoal, const struct serve_declared *d, const struct serve_bucket *bucket,
+                          bool is_new) {
+    struct s3_rule_change change = {.shoal = shoal,
+                                    .name = bucket->name,
+                                    .wanted = bucket->rules,
+                                    .mode = is_new ? S3_RULES_APPLY : S3_RULES_COMPARE};
+    if (s3_rule_change_run(&change) != 0) {
+        cli_warning_for("serve", "bucket %s lacks its declared settings: %s; then run 'shoal bucket set %s%s'",
+                        bucket->name, change.error, bucket->name, bucket->words);
+    } else if (!is_new && change.differs) {
+        cli_warning_for("serve",
+                        "bucket %s exists, and keeps other settings than the declared ones; to apply those, run 'shoal "
+                        "bucket set %s%s'",
+                        bucket->name, bucket->name, bucket->words);
+    }
+    if (bucket->rules.expire_days > 0 && strcmp(d->settings->s3_listen, "off") == 0) {
+        cli_warning_for("serve", "bucket %s: files expire only while an S3 gateway runs, and this one is off",
+                        bucket->name);
+    }
+    s3_rule_change_release(&change);
+}
+
+static int declare_listed_bucket(struct shoal *shoal, const struct serve_declared *d, const struct serve_bucket *bucket,
+                                 const char *owner) {
+    bool is_new;
+    if (bucket->words[0] == '\0') {
+        return declare_bucket(shoal, bucket->name, owner);
+    }
+    TRY(access_review_detect_loss(shoal)); /* A new rule would hide that loss. */
+    TRY(find_if_new(shoal, bucket->name, &is_new));
+    TRY(declare_bucket(shoal, bucket->name, owner));
+    declare_rules(shoal, d, bucket, is_new);
+    return CLI_DONE;
+}
+
 static int find_own_number(struct shoal *shoal, const struct cli_args *args, uint32_t *out) {
     struct member_reading reading = {0};
     const int exit_code = member_read(args, shoal, &(const struct cli_member){0}, &reading);
@@ -188,7 +275,6 @@ static int declare_applications(struct shoal *shoal, const struct serve_declared
 static int declare_all(struct shoal *shoal, const struct serve_declared *d) {
     struct serve_settings *settings = d->settings;
     struct s3_key_imported key = {0};
-    const char *list = settings->buckets ? settings->buckets : "";
     if (settings->access_key || d->keys) {
         TRY(access_review_detect_loss(shoal));
     }
@@ -197,9 +283,8 @@ static int declare_all(struct shoal *shoal, const struct serve_declared *d) {
             .access_key = settings->access_key, .secret_key = settings->secret_key, .rights = S3_RIGHTS_ALL};
         TRY(declare_key(shoal, import, &key));
     }
-    for (const char *name = serve_next_item(&settings->arena, &list); name;
-         name = serve_next_item(&settings->arena, &list)) {
-        TRY(declare_bucket(shoal, name, key.name));
+    for (const struct serve_bucket *bucket = d->buckets; bucket; bucket = bucket->next) {
+        TRY(declare_listed_bucket(shoal, d, bucket, key.name));
     }
     if (d->keys) {
         TRY(declare_applications(shoal, d, key.name));

@@ -8,9 +8,11 @@ struct serve_declared {
     struct cli_args *args;
     struct serve_settings *settings;
     const struct serve_key *keys; /* of the applications */
+    struct serve_bucket *buckets;
 };
 
-/* Checks the names and the secrets, and sets `keys`. Returns CLI_END, or prints an error and returns CLI_STOP. */
+/* Checks the names and the secrets, and sets `keys` and `buckets`. Returns CLI_END, or prints an error and returns
+ * CLI_STOP. */
 int serve_declared_check(struct serve_declared *d);
 /* Creates the missing ones. Several processes may do this at once. Prints any error, and returns an exit code. */
 int serve_declared_apply(const struct serve_declared *d);

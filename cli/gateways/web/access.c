@@ -9,6 +9,7 @@
 #define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
 #define TICKET_MAX_MS (30 * WEB_DAY_MS)
 #define TICKET_USES_MAX 10000
+#define SUMMARY_MAX 1024 /* bytes; an audit event has fewer */
 #define CLIENT_MAX_MS (3650 * WEB_DAY_MS)
 
 /* ---- tickets ---------------------------------------------------------------------------------------------------- */
@@ -249,6 +250,88 @@ void web_route_create_s3_key(struct web_request *r) {
     }
     free(json);
     s3_key_release(&key);
+}
+
+/* Returns the text for the audit event. */
+static const char *set_rule(struct web_request *r, struct s3_key *key, const char *target, const char *level) {
+    const char *prefix;
+    const unsigned allowed = rights_named(level);
+    const bool denies = strcmp(level, "deny") == 0;
+    char bucket[SHOAL_BUCKET_MAX + 1], why[S3_TARGET_ERROR_SIZE];
+    if (allowed == 0 && !denies && strcmp(level, "none") != 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "rights: expected read, write, owner, deny or none");
+    } else if (!s3_key_read_target(target, bucket, &prefix, why)) {
+        web_fail(r, SHOAL_ERR_INVALID, "rights: %s", why);
+    } else if (prefix[0] != '\0' && (allowed & S3_RIGHT_OWNER)) {
+        web_fail(r, SHOAL_ERR_INVALID, "rights: owner applies to a whole bucket; leave out the prefix");
+    } else {
+        const unsigned possible = prefix[0] != '\0' ? S3_RIGHT_READ | S3_RIGHT_WRITE : S3_RIGHTS_ALL;
+        s3_key_set_rule(key, bucket, prefix, allowed, denies ? possible : 0);
+    }
+    return http_arena_printf(&r->arena, "%s on %s", level, target);
+}
+
+/* Returns the text for the audit event, or "" if the request names no change. */
+static const char *edit_s3_key(struct web_request *r, struct s3_key *key) {
+    json_t *rights = json_object_get(r->parameters, "rights"), *level;
+    const char *target, *text = "";
+    if (rights && (!json_is_object(rights) || json_object_size(rights) > S3_KEY_RULES_MAX)) {
+        web_fail(r, SHOAL_ERR_INVALID, "rights: expected an object such as {\"photos\": \"read\"}");
+        return text;
+    }
+    json_object_foreach(rights, target, level) {
+        const char *rule = set_rule(r, key, target, json_is_string(level) ? json_string_value(level) : "");
+        text = http_arena_printf(&r->arena, "%.*s%s%s", SUMMARY_MAX, text, text[0] ? ", " : "set ", rule);
+    }
+    if (web_text(r, "create_buckets", NULL)) {
+        key->creates_buckets = web_flag(r, "create_buckets");
+        text = http_arena_printf(&r->arena, "%s%s%s creating buckets", text, text[0] ? ", " : "",
+                                 key->creates_buckets ? "allow" : "deny");
+    }
+    return text;
+}
+
+static void s3_key_updated(struct web_request *r) {
+    const int rc = shoal_wait(r->op);
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        web_fail(r, rc, "another client has changed the key meanwhile; retry");
+    } else if (web_has_result(r, rc)) {
+        web_send(r);
+    }
+}
+
+static void update_s3_key(struct web_request *r, struct s3_key *key, uint64_t revision) {
+    const struct s3_key_change change = {.summary = edit_s3_key(r, key)};
+    char *json = s3_key_encode(key);
+    if (change.summary[0] == '\0') {
+        web_fail(r, SHOAL_ERR_INVALID, "expected rights or create_buckets");
+    } else if (!json || strlen(json) > SHOAL_VALUE_MAX || key->rule_count > S3_KEY_RULES_MAX) {
+        web_fail(r, SHOAL_ERR_TOO_LARGE, "a key can have %d rules in 32 KiB; use another key", S3_KEY_RULES_MAX);
+    } else if (!r->over) {
+        web_follow(r, s3_key_update(r->shoal, key, json, &change, revision), s3_key_updated);
+    }
+    free(json);
+}
+
+static void s3_key_found(struct web_request *r) {
+    const struct shoal_key *row;
+    struct s3_key key = {0};
+    const int rc = shoal_key_next(r->op, &row);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        web_fail(r, rc, "there is no key named %s", s3_key_name(r));
+    } else if (rc == 0 && !s3_key_decode(row->value, row->value_size, &key)) {
+        web_fail(r, SHOAL_ERR_VERSION, "the key's record is corrupt or from a later release; upgrade, or revoke it");
+    } else if (web_has_result(r, rc)) {
+        update_s3_key(r, &key, row->revision);
+    }
+    s3_key_release(&key);
+}
+
+void web_route_set_s3_key(struct web_request *r) {
+    const char *row = http_arena_printf(&r->arena, S3_KEY_ROW "%s", s3_key_name(r));
+    if (!r->over) {
+        web_follow(r, shoal_kv_get(r->shoal, S3_CONFIG_SPACE, row, NULL), s3_key_found);
+    }
 }
 
 static void s3_key_removed(struct web_request *r) {

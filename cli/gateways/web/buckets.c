@@ -1,10 +1,15 @@
 /* The routes of buckets and their settings. */
+#include "cli/bucket/description.h"
 #include "cli/bucket/text.h"
 #include "cli/bucket/warnings.h"
+#include "cli/gateways/s3/buckets/effects.h"
+#include "cli/gateways/s3/buckets/rule_change.h"
 #include "cli/term/fs_call.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/public_access.h"
 #include "cli/gateways/web/s3_user.h"
+
+#define ELECTION_LOOKUP_MS 1000 /* It is in an arc that a listing does not need otherwise. */
 
 /* Takes the result of shoal_bucket_storage. The policy of a bucket that the user may see only in part stays hidden. */
 static bool take_policy(struct web_request *r, struct shoal_storage_policy *out) {
@@ -35,13 +40,15 @@ static const char *bucket_name(struct web_request *r) {
 struct web_bucket_list {
     struct shoal_bucket buckets[WEB_PAGE_MAX];
     size_t count;
-    bool more;
+    bool more, has_expiry;
 };
 
 static void print_next_bucket(struct web_request *r);
 
-static void print_exposure(struct web_request *r) {
-    JSON_PUT(&r->json, json_or_null(!r->bucket->unreadable, json_bool("public", s3_bucket_is_exposed(r->bucket))));
+static void print_effects(struct web_request *r) {
+    struct web_bucket_list *list = r->state;
+    list->has_expiry |= s3_lifecycle_deletes_files(r->bucket->lifecycle);
+    s3_effects_print_json(&r->json, r->bucket, r->user->access == SHOAL_ACCESS_ADMIN);
     json_close(&r->json);
     print_next_bucket(r);
 }
@@ -53,7 +60,15 @@ static void policy_arrived(struct web_request *r) {
         json_open_object(&r->json, NULL);
         bucket_print_members(&r->json, bucket, &policy);
         bucket_print_settings(&r->json, bucket, &policy);
-        web_load_bucket(r, bucket->name, print_exposure);
+        web_load_bucket(r, bucket->name, print_effects);
+    }
+}
+
+static void election_arrived(struct web_request *r) {
+    const struct shoal_lock_entry *candidate;
+    const int rc = shoal_lock_next(r->op, &candidate);
+    if (rc != SHOAL_PENDING) {
+        WEB_SEND(r, json_bool("expiry_stalled", rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND));
     }
 }
 
@@ -61,10 +76,16 @@ static void print_next_bucket(struct web_request *r) {
     const struct web_bucket_list *list = r->state;
     if (json_count(&r->json) < list->count) {
         web_follow(r, shoal_bucket_storage(r->shoal, list->buckets[json_count(&r->json)].name), policy_arrived);
-    } else {
-        json_close(&r->json);
-        WEB_SEND(r, json_bool("more", list->more));
+        return;
     }
+    json_close(&r->json);
+    JSON_PUT(&r->json, json_bool("more", list->more));
+    if (!list->has_expiry) {
+        WEB_SEND(r, json_bool("expiry_stalled", false));
+        return;
+    }
+    struct shoal_op *op = shoal_lock_list(r->service->shoal, SHOAL_KIND_ELECTION, S3_LIFECYCLE_ELECTION);
+    web_follow_stream(r, shoal_op_set_timeout(op, ELECTION_LOOKUP_MS), election_arrived);
 }
 
 static struct shoal_bucket copy_bucket(struct web_request *r, const struct shoal_bucket *bucket) {
@@ -113,14 +134,17 @@ void web_route_create_bucket(struct web_request *r) {
 }
 
 /* A change first reads the bucket and validates all settings: bucket_found -> policy_found -> encryption_found ->
- * layout_found. Only then does send_next_change make up to three updates, one after another. */
+ * layout_found -> [rules_checked]. Only then does send_next_change make up to four updates, one after another. */
 struct web_bucket_change {
     struct shoal_bucket bucket;
     struct shoal_storage_policy policy;
     struct shoal_bucket_options record;
     struct bucket_traits traits;
+    struct bucket_rule_settings rules;
+    struct s3_rule_change check, update; /* of those */
     struct shoal_op *fs;
-    bool sets_limits, sets_storage, has_begun;
+    bool sets_limits, sets_storage, sets_rules, has_begun;
+    bool is_confirmed, is_dry_run;
 };
 
 static void read_setting(struct web_request *r, struct web_bucket_change *change, const char *key, const char *text) {
@@ -137,6 +161,8 @@ static void read_setting(struct web_request *r, struct web_bucket_change *change
         rc = setting->take(text, &change->bucket.settings);
     } else if (setting->take_record) {
         rc = setting->take_record(text, &change->record);
+    } else if (setting->take_rule) {
+        rc = setting->take_rule(text, &change->rules);
     } else {
         rc = setting->take_storage(text, &change->policy);
     }
@@ -145,6 +171,7 @@ static void read_setting(struct web_request *r, struct web_bucket_change *change
     }
     change->sets_limits |= setting->take != NULL;
     change->sets_storage |= setting->take_storage != NULL;
+    change->sets_rules |= setting->take_rule != NULL;
 }
 
 static void read_settings(struct web_request *r, struct web_bucket_change *change) {
@@ -179,10 +206,44 @@ static void send_warnings(struct web_request *r, const struct web_bucket_change 
             text = http_arena_printf(&r->arena, "%s%sThe setting %s %s.", text, text[0] ? " " : "", key, warning);
         }
     }
+    for (const char *const *warning = change->update.warnings; *warning; warning++) {
+        text =
+            http_arena_printf(&r->arena, "%s%sBucket %s: %s.", text, text[0] ? " " : "", change->bucket.name, *warning);
+    }
     WEB_SEND(r, json_if(text[0] != '\0', json_text("warning", text)));
 }
 
-/* The record comes first, because the bucket's kind may refuse it. */
+/* Returns true when the last step has succeeded. */
+static bool advance_rules(struct web_request *r, struct s3_rule_change *rules) {
+    const int rc = s3_rule_change_step(rules, r->op);
+    if (rc == 0) {
+        web_follow_stream(r, rules->next, r->step);
+    } else if (rc < 0) {
+        web_fail(r, rc, "bucket %s: %s", rules->name, rules->error);
+    }
+    return rc == SHOAL_DONE;
+}
+
+static void start_rules(struct web_request *r, struct s3_rule_change *rules, enum s3_rule_mode mode, web_step *step) {
+    const struct web_bucket_change *change = r->state;
+    *rules = (struct s3_rule_change){.shoal = r->shoal,
+                                     .name = change->bucket.name,
+                                     .wanted = change->rules,
+                                     .mode = mode,
+                                     .is_confirmed = change->is_confirmed && !change->is_dry_run,
+                                     .awaits_gateway = mode == S3_RULES_APPLY};
+    web_follow_stream(r, s3_rule_change_start(rules), step);
+}
+
+static void rules_updated(struct web_request *r) {
+    struct web_bucket_change *change = r->state;
+    if (advance_rules(r, &change->update)) {
+        send_warnings(r, change);
+    }
+}
+
+/* The record comes first, because the bucket's kind may refuse it. The rules come last, so that versioning or `keep`
+ * of the same request protects expired files. */
 static void send_next_change(struct web_request *r) {
     struct web_bucket_change *change = r->state;
     if (r->over) {
@@ -207,21 +268,48 @@ static void send_next_change(struct web_request *r) {
     } else if (change->sets_limits) {
         change->sets_limits = false;
         web_follow(r, shoal_bucket_set(r->shoal, change->bucket.name, &change->bucket.settings), send_next_change);
+    } else if (change->sets_rules) {
+        start_rules(r, &change->update, S3_RULES_APPLY, rules_updated);
     } else {
         send_warnings(r, change);
+    }
+}
+
+static void begin_changes(struct web_request *r) {
+    const struct web_bucket_change *change = r->state;
+    if (change->is_dry_run) {
+        WEB_SEND(r, json_text("deletion", change->check.deletion));
+    } else if (change->check.deletion) {
+        web_fail(r, SHOAL_ERR_REFUSED, "expire needs the parameter confirm: %s", change->check.deletion);
+    } else {
+        send_next_change(r);
+    }
+}
+
+static void rules_checked(struct web_request *r) {
+    if (advance_rules(r, &((struct web_bucket_change *)r->state)->check)) {
+        begin_changes(r);
     }
 }
 
 static void layout_found(struct web_request *r) {
     struct web_bucket_change *change = r->state;
     const int rc = fs_probe_result(r->op, &change->traits.is_fs);
-    if (web_has_result(r, rc)) {
-        send_next_change(r);
+    if (!web_has_result(r, rc)) {
+        return;
+    }
+    if (change->sets_rules) {
+        start_rules(r, &change->check, S3_RULES_CHECK, rules_checked);
+    } else {
+        begin_changes(r);
     }
 }
 
-static void close_file_system(struct web_request *r) {
-    shoal_op_free(((struct web_bucket_change *)r->state)->fs);
+static void release_change(struct web_request *r) {
+    struct web_bucket_change *change = r->state;
+    shoal_op_free(change->fs);
+    s3_rule_change_release(&change->check);
+    s3_rule_change_release(&change->update);
 }
 
 static void encryption_found(struct web_request *r) {
@@ -229,7 +317,7 @@ static void encryption_found(struct web_request *r) {
     const int rc = bucket_encrypts_result(r->op, &change->traits.encrypts);
     if (web_has_result(r, rc)) {
         change->fs = shoal_fs_open(r->shoal, change->bucket.name, NULL);
-        r->release = close_file_system;
+        r->release = release_change;
         web_follow(r, fs_probe(change->fs), layout_found);
     }
 }
@@ -246,22 +334,120 @@ static void policy_found(struct web_request *r) {
     }
 }
 
-static void bucket_found(struct web_request *r) {
-    struct web_bucket_change *change = r->state;
+/* Takes the result of shoal_bucket_list. */
+static bool take_bucket(struct web_request *r, struct shoal_bucket *out) {
     const struct shoal_bucket *bucket;
     const int rc = shoal_bucket_next(r->op, &bucket);
     if (rc == SHOAL_DONE) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such bucket");
     } else if (web_has_result(r, rc)) {
-        change->bucket = copy_bucket(r, bucket);
+        *out = copy_bucket(r, bucket);
+    }
+    return rc == 0;
+}
+
+static void bucket_found(struct web_request *r) {
+    struct web_bucket_change *change = r->state;
+    if (take_bucket(r, &change->bucket)) {
         web_follow(r, shoal_bucket_storage(r->shoal, change->bucket.name), policy_found);
     }
 }
 
 void web_route_set_bucket(struct web_request *r) {
     const char *name = bucket_name(r);
-    (void)web_new_state(r, sizeof(struct web_bucket_change));
+    struct web_bucket_change *change = web_new_state(r, sizeof(*change));
+    change->is_confirmed = web_flag(r, "confirm");
+    change->is_dry_run = web_flag(r, "dry_run");
     if (!r->over) {
         web_follow(r, shoal_bucket_list(r->shoal, name), bucket_found);
+    }
+}
+
+/* ---- removal ---------------------------------------------------------------------------------------------------- */
+
+/* These are the steps of 'shoal bucket rm': removed_bucket_found -> removed_layout_found -> [record_deleted] ->
+ * upload_found, for each upload -> settings_removed -> rules_removed. */
+static void rules_removed(struct web_request *r) {
+    if (shoal_wait(r->op) != SHOAL_PENDING) {
+        web_send(r);
+    }
+}
+
+static void settings_removed(struct web_request *r) {
+    const struct shoal_bucket *bucket = r->state;
+    if (web_has_result(r, shoal_wait(r->op))) {
+        web_follow_stream(r, bucket_remove_rules(r->shoal, bucket->name, bucket->record.created_ms), rules_removed);
+    }
+}
+
+static void find_upload(struct web_request *r);
+
+static void upload_aborted(struct web_request *r) {
+    const int rc = shoal_wait(r->op);
+    if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
+        find_upload(r);
+    }
+}
+
+static void upload_found(struct web_request *r) {
+    const struct shoal_bucket *bucket = r->state;
+    const struct shoal_file *upload;
+    const int rc = shoal_file_next(r->op, &upload);
+    if (rc == 0) {
+        web_follow(r, shoal_upload_abort(r->shoal, upload->name, &upload->version), upload_aborted);
+    } else if (web_has_result(r, rc)) {
+        web_follow(r, shoal_bucket_set(r->shoal, bucket->name, NULL), settings_removed);
+    }
+}
+
+static void find_upload(struct web_request *r) {
+    const char *prefix = http_arena_printf(&r->arena, "%s/", ((const struct shoal_bucket *)r->state)->name);
+    web_follow(r, shoal_list(r->shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .uploads = true, .page_size = 1)),
+               upload_found);
+}
+
+static void record_deleted(struct web_request *r) {
+    const int rc = shoal_wait(r->op);
+    if (rc == SHOAL_ERR_IN_USE) {
+        web_fail(r, rc, "the bucket has snapshots or new files; remove them first, and see 'shoal snapshot ls'");
+    } else if (web_has_result(r, rc)) {
+        find_upload(r);
+    }
+}
+
+static void removed_layout_found(struct web_request *r) {
+    const struct shoal_bucket *bucket = r->state;
+    const struct shoal_bucket_options *same_record =
+        SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = bucket->record.created_ms);
+    int layout;
+    if (!web_has_result(r, shoal_bucket_layout_result(r->op, &layout))) {
+        return;
+    }
+    if (bucket->files > 0) {
+        web_fail(r, SHOAL_ERR_IN_USE, "the bucket has files; remove them first");
+    } else if (bucket->old_versions > 0 && layout != SHOAL_LAYOUT_FS) {
+        web_fail(r, SHOAL_ERR_IN_USE,
+                 "the bucket still keeps old versions of removed files; retry when they have expired, or delete them "
+                 "permanently with 'shoal rm -r --now %s/'",
+                 bucket->name);
+    } else if (bucket->record.created_ms != 0) {
+        web_follow(r, shoal_bucket_delete(r->shoal, bucket->name, same_record), record_deleted);
+    } else {
+        find_upload(r);
+    }
+}
+
+static void removed_bucket_found(struct web_request *r) {
+    struct shoal_bucket *bucket = r->state;
+    if (take_bucket(r, bucket)) {
+        web_follow(r, shoal_bucket_key_id(r->shoal, bucket->name), removed_layout_found);
+    }
+}
+
+void web_route_remove_bucket(struct web_request *r) {
+    const char *name = bucket_name(r);
+    (void)web_new_state(r, sizeof(struct shoal_bucket));
+    if (!r->over) {
+        web_follow(r, shoal_bucket_list(r->shoal, name), removed_bucket_found);
     }
 }

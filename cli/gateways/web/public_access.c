@@ -5,19 +5,11 @@
 #include "cli/gateways/web/parameters.h"
 #include "cli/term/connect.h"
 
-static void apply_row(struct s3_bucket *bucket, const struct shoal_key *row) {
-    for (unsigned setting = 0; setting <= S3_SETTING_OWNERSHIP; setting++) {
-        if (strcmp(strrchr(row->key, '/') + 1, s3_setting_name(setting)) == 0) {
-            bucket->unreadable |=
-                !s3_bucket_apply(bucket, setting, row->value, row->value_size, &(struct s3_refusal){0});
-        }
-    }
-}
-
 static void conclude(struct web_request *r, int rc) {
     if (rc != SHOAL_PENDING) {
         r->bucket_status = rc;
         r->bucket->unreadable |= rc < 0;
+        r->bucket->is_unparsed[S3_SETTING_LIFECYCLE] |= rc < 0;
         r->bucket_loaded(r);
     }
 }
@@ -26,7 +18,7 @@ static int read_settings(struct shoal_op *list, struct s3_bucket *bucket) {
     const struct shoal_key *row;
     int rc;
     while ((rc = shoal_key_next(list, &row)) == 0) {
-        apply_row(bucket, row);
+        (void)s3_bucket_take_row(bucket, row);
     }
     return rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
 }

@@ -43,7 +43,8 @@ enum web_need {
     X(DELETE, "/api/tickets", ADMIN, revoke_ticket, "id") \
     X(GET, "/api/buckets", READ, buckets, "name?") \
     X(POST, "/api/buckets", WRITE, create_bucket, "name") \
-    X(PATCH, "/api/buckets", ADMIN, set_bucket, "name settings") \
+    X(PATCH, "/api/buckets", ADMIN, set_bucket, "name settings confirm? dry_run?") \
+    X(DELETE, "/api/buckets", ADMIN, remove_bucket, "name") \
     X(GET, "/api/files", READ, files, "prefix after? limit? recursive? removed?") \
     X(GET, "/api/file", READ, file, "name version?") \
     X(DELETE, "/api/file", WRITE, remove_file, "name") \
@@ -80,6 +81,7 @@ enum web_need {
     X(DELETE, "/api/clients", ADMIN, revoke_client, "name") \
     X(GET, "/api/s3-keys", ADMIN, s3_keys, "") \
     X(POST, "/api/s3-keys", ADMIN, create_s3_key, "name create_buckets? bucket? allow?") \
+    X(PATCH, "/api/s3-keys", ADMIN, set_s3_key, "name rights? create_buckets?") \
     X(DELETE, "/api/s3-keys", ADMIN, remove_s3_key, "name")
 // clang-format on
 

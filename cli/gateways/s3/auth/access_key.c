@@ -81,6 +81,23 @@ void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefi
     append_rule(key, bucket, prefix, allowed, denied);
 }
 
+void s3_key_set_rule(struct s3_key *key, const char *bucket, const char *prefix, unsigned allowed, unsigned denied) {
+    size_t kept = 0;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        const struct s3_key_rule rule = key->rules[i];
+        if (strcmp(bucket, rule.bucket) == 0 && strcmp(prefix, rule.prefix) == 0) {
+            free(rule.bucket);
+            free(rule.prefix);
+        } else {
+            key->rules[kept++] = rule;
+        }
+    }
+    key->rule_count = kept;
+    if ((allowed | denied) != 0) {
+        append_rule(key, bucket, prefix, allowed, denied);
+    }
+}
+
 enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right) {
     if (right == S3_RIGHT_READ && job_copy_is_key(bucket, name)) {
         return S3_DENIED;

@@ -61,6 +61,8 @@ void s3_key_release(struct s3_key *key);
 
 /* Allows or denies the rights on the prefix, and on everything below it. */
 void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights, bool allows);
+/* Replaces the rule with exactly this prefix, and no other. Without any rights it removes that rule. */
+void s3_key_set_rule(struct s3_key *key, const char *bucket, const char *prefix, unsigned allowed, unsigned denied);
 /* The most specific rule that covers `name` and mentions the right decides. `key` is NULL for an anonymous client.
  * No client reads a job's copy of a file, which lacks the policy of its source. */
 enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right);

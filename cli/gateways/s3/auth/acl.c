@@ -65,6 +65,16 @@ unsigned s3_acl_permissions(const char *acl, const char *user, bool with_public)
     return granted;
 }
 
+const char *s3_acl_grantee_text(const char *grantee) {
+    if (strcmp(grantee, EVERYONE) == 0) {
+        return "anyone";
+    }
+    if (strcmp(grantee, ALL_KEYS) == 0) {
+        return "every key";
+    }
+    return strcmp(grantee, LOG_DELIVERY) == 0 ? "the group LogDelivery" : grantee;
+}
+
 bool s3_acl_is_public(const char *acl) {
     return strstr(acl, EVERYONE "=") || strstr(acl, ALL_KEYS "=");
 }

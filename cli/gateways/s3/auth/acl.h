@@ -29,6 +29,8 @@ bool s3_acl_next(const char **at, struct s3_grant *out);
 /* The permissions of a user, who is NULL if anonymous. Grants to groups count only `with_public`. */
 unsigned s3_acl_permissions(const char *acl, const char *user, bool with_public);
 bool s3_acl_is_public(const char *acl);
+/* The name of a key, or words for a group. */
+const char *s3_acl_grantee_text(const char *grantee);
 
 struct s3_acl_owners {
     const char *resource, *bucket;

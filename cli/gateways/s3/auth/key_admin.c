@@ -78,6 +78,9 @@ void s3_key_used_row(const char *access_key, const char *secret_key, char out[S3
 }
 
 static const char *summarize(struct http_arena *arena, const struct s3_key_change *change) {
+    if (change->summary) {
+        return change->summary;
+    }
     if (change->rotates) {
         return "new secret";
     }

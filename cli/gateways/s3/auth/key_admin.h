@@ -31,7 +31,8 @@ struct s3_key_change {
     bool rotates; /* only the secret changes */
     bool imports; /* for key_import.c: the change also requires that S3_KEY_IMPORT_ROW has this revision */
     uint64_t import_revision;
-    const char *grants; /* for the audit event of an import that replaces the rules; or NULL */
+    const char *grants;  /* for the audit event of an import that replaces the rules; or NULL */
+    const char *summary; /* the whole audit event, if the caller has changed the key itself; or NULL */
     /* Empty, or the mark of the secret that the change replaces, so that 'shoal serve' never stores that again. */
     char retired_row[S3_KEY_USED_ROW_SIZE];
 };

@@ -1,14 +1,13 @@
 /* Parses and evaluates policies. */
 #include "cli/gateways/s3/auth/policy.h"
 
-#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/gateways/s3/auth/policy_condition.h"
+#include "crypto/check.h"
 #include "crypto/count_of.h"
 
-#define RESOURCE_PREFIX "arn:aws:s3:::"
 #define ACTION_MATCH (S3_MATCH_WILDCARDS | S3_MATCH_ANY_CASE)
 #define SESSION_ACTIONS (S3_ACTION_BIT(S3_CREATE_BUCKET) | S3_ACTION_BIT(S3_LIST_ALL_MY_BUCKETS))
 
@@ -225,17 +224,17 @@ static bool read_resources(struct policy_parser *p, json_t *object, struct polic
     }
     for (size_t i = 0; i < statement->resources.count; i++) {
         const char *arn = statement->resources.items[i];
-        bool is_arn = strncmp(arn, RESOURCE_PREFIX, strlen(RESOURCE_PREFIX)) == 0;
+        bool is_arn = strncmp(arn, S3_RESOURCE_PREFIX, strlen(S3_RESOURCE_PREFIX)) == 0;
         const char *pattern = arn;
         if (is_arn) {
-            pattern += strlen(RESOURCE_PREFIX);
+            pattern += strlen(S3_RESOURCE_PREFIX);
         }
         const char *bucket = http_arena_copy(p->arena, pattern, strcspn(pattern, "/"));
         if (!is_arn && strcmp(arn, "*") != 0) {
-            return MALFORMED(p, "The resource '%s' does not begin with " RESOURCE_PREFIX ".", arn);
+            return MALFORMED(p, "The resource '%s' does not begin with " S3_RESOURCE_PREFIX ".", arn);
         }
         if (p->bucket && !s3_pattern_matches(bucket, p->bucket, NULL, S3_MATCH_WILDCARDS)) {
-            return MALFORMED(p, "The resource '%s' is not within " RESOURCE_PREFIX "%s.", arn, p->bucket);
+            return MALFORMED(p, "The resource '%s' is not within " S3_RESOURCE_PREFIX "%s.", arn, p->bucket);
         }
         statement->resources.items[i] = pattern;
     }
@@ -340,8 +339,8 @@ static const char *find_flaw(const struct policy_parser *p, struct policy_statem
     if (actions == 0 && statement->actions != 0) {
         const char *bucket = p->bucket ? p->bucket : "BUCKET";
         return http_arena_printf(p->arena,
-                                 "No action of a statement applies to its resources; the bucket is " RESOURCE_PREFIX
-                                 "%s, and its objects are " RESOURCE_PREFIX "%s/*.",
+                                 "No action of a statement applies to its resources; the bucket is " S3_RESOURCE_PREFIX
+                                 "%s, and its objects are " S3_RESOURCE_PREFIX "%s/*.",
                                  bucket, bucket);
     }
     for (size_t i = 0; i < statement->condition_count; i++) {
@@ -411,6 +410,16 @@ const struct s3_policy *s3_policy_parse(struct http_arena *arena, const char *bu
     return valid ? policy : NULL;
 }
 
+json_t *s3_policy_load(const char *json) {
+    json_t *root = json_loads(json, 0, NULL);
+    json_t *statement = json_object_get(root, "Statement");
+    CHECK(statement);
+    if (json_is_object(statement)) {
+        CHECK(json_object_set_new(root, "Statement", json_pack("[O]", statement)) == 0);
+    }
+    return root;
+}
+
 bool s3_policy_is_public(const struct s3_policy *policy) {
     return policy->is_public;
 }
@@ -426,6 +435,32 @@ bool s3_policy_has_deny(const struct s3_policy *policy) {
         }
     }
     return false;
+}
+
+static bool names_all_objects(const struct policy_statement *statement, const char *bucket) {
+    const size_t size = strlen(bucket);
+    for (size_t i = 0; !statement->not_resource && i < statement->resources.count; i++) {
+        const char *pattern = statement->resources.items[i];
+        const char *rest = strncmp(pattern, bucket, size) == 0 ? pattern + size : pattern;
+        if (strcmp(rest, "*") == 0 || strcmp(rest, "/*") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool s3_policy_publishes_all(const struct s3_policy *policy, const char *bucket) {
+    bool allows = false;
+    for (const struct policy_statement *s = policy->statements; s < policy->statements + policy->count; s++) {
+        if (s->everyone == s->not_principal || !(s->actions & S3_ACTION_BIT(S3_GET_OBJECT))) {
+            continue;
+        }
+        if (s->denies) {
+            return false;
+        }
+        allows |= s->condition_count == 0 && names_all_objects(s, bucket);
+    }
+    return allows;
 }
 
 bool s3_policy_has_key_pattern(const struct s3_policy *policy, bool (*test)(const char *pattern)) {

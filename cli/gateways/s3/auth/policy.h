@@ -7,11 +7,14 @@
 #ifndef SHOAL_S3_POLICY_H
 #define SHOAL_S3_POLICY_H
 
+#include <jansson.h>
+
 #include "cli/gateways/s3/auth/access_key.h"
 #include "cli/gateways/s3/auth/actions.h"
 #include "cli/gateways/s3/xml/document.h"
 #include "cli/gateways/s3/request.h"
 
+#define S3_RESOURCE_PREFIX "arn:aws:s3:::"
 #define S3_POLICY_SIZE_MAX ((size_t)20 * 1024)
 
 struct s3_object_facts { /* any member may be NULL or empty */
@@ -36,6 +39,8 @@ struct s3_policy;
  * principals and may name any bucket. */
 const struct s3_policy *s3_policy_parse(struct http_arena *arena, const char *bucket, const char *json, size_t size,
                                         struct s3_refusal *why);
+/* Returns the JSON of a policy that the parser has accepted, with an array as its "Statement". */
+json_t *s3_policy_load(const char *json);
 /* Why the policy cannot be enforced as it is written, or NULL. A new policy with a flaw must be refused. */
 const char *s3_policy_flaw(const struct s3_policy *policy);
 enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt);
@@ -50,6 +55,8 @@ enum s3_certainty { S3_IN_NO_CASE, S3_IN_SOME_CASES, S3_IN_ALL_CASES };
 /* Whether its statements with this effect apply to this anonymous read. Conditions are not evaluated. */
 enum s3_certainty s3_policy_covers_anonymous_get(const struct s3_policy *policy, enum s3_decision effect,
                                                  enum s3_action action, const char *bucket, const char *key);
+/* Whether it lets anonymous clients get every object, without a condition or an exception. */
+bool s3_policy_publishes_all(const struct s3_policy *policy, const char *bucket);
 /* Whether any of its statements is a Deny. */
 bool s3_policy_has_deny(const struct s3_policy *policy);
 /* Whether `test` holds for the part after the bucket in any of its resources. */

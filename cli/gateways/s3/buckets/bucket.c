@@ -255,3 +255,15 @@ bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *d
     }
     return true;
 }
+
+enum s3_setting s3_bucket_take_row(struct s3_bucket *b, const struct shoal_key *row) {
+    unsigned setting = 0;
+    while (setting < S3_SETTINGS && strcmp(strrchr(row->key, '/') + 1, kinds[setting].name) != 0) {
+        setting++;
+    }
+    if (setting < S3_SETTINGS && !s3_bucket_apply(b, setting, row->value, row->value_size, &(struct s3_refusal){0})) {
+        b->is_unparsed[setting] = true;
+        b->unreadable |= setting <= S3_SETTING_OWNERSHIP;
+    }
+    return setting;
+}

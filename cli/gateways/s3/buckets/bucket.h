@@ -32,6 +32,7 @@ struct s3_bucket {
 
     const char *documents[S3_SETTINGS]; /* NULL if not set */
     bool unreadable;                    /* a setting that controls access is corrupt, lost, or from a later release */
+    bool is_unparsed[S3_SETTINGS];      /* s3_bucket_take_row has failed */
     const char *acl;                    /* never NULL */
     const struct s3_policy *policy;
     /* Not NULL in MinIO mode. It replaces `policy` for signed requests, ACLs have no effect, and keys lose their
@@ -53,6 +54,8 @@ void s3_bucket_unref(struct s3_bucket *b); /* NULL is fine */
 /* Validates a document and adds it to a bucket that is not yet shared. b->documents then has its normalized form. */
 bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,
                      struct s3_refusal *why);
+/* The same for one of its rows in the configuration space. Returns the row's setting, or S3_SETTINGS if it is none. */
+enum s3_setting s3_bucket_take_row(struct s3_bucket *b, const struct shoal_key *row);
 /* Returns a bucket with the request's name and no settings, on which to try a document. */
 struct s3_bucket *s3_bucket_draft(struct s3_request *r, const struct shoal_bucket_record *record);
 /* Passes a reference, which may be NULL, to the request. */

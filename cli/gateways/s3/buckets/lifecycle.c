@@ -11,24 +11,13 @@
 #define NEWER_VERSIONS_MAX 100
 #define TAGS_MAX 50
 
-/* A count of days is 0 if the rule has no such action. */
-struct lifecycle_rule {
-    const struct s3_element *element;
-    const char *id, *prefix;
-    bool enabled;
-    const struct s3_element *tags; /* the first <Tag> */
-    uint64_t size_above, size_below;
-    bool has_size_above;
-    uint64_t days, date_ms;
-    bool removes_markers;
-    uint64_t noncurrent_days, newer_kept;
-    uint64_t upload_days;
-};
+static bool filters_objects(const struct lifecycle_rule *rule) {
+    return rule->tags || rule->has_size_above || rule->size_below != UINT64_MAX;
+}
 
-struct s3_lifecycle {
-    struct lifecycle_rule *rules;
-    size_t count;
-};
+static bool deletes_files(const struct lifecycle_rule *rule) {
+    return rule->days > 0 || rule->date_ms != S3_NEVER || rule->noncurrent_days > 0 || rule->newer_kept > 0;
+}
 
 /* ---- parsing ---------------------------------------------------------------------------------------------------- */
 
@@ -155,8 +144,7 @@ static bool read_rule(const struct s3_element *element, struct lifecycle_rule *r
     if (!read_actions(element, rule, why)) {
         return false;
     }
-    bool filters_objects = rule->tags || rule->has_size_above || rule->size_below != UINT64_MAX;
-    if ((filters_objects && rule->upload_days > 0) || (rule->tags && rule->removes_markers)) {
+    if ((filters_objects(rule) && rule->upload_days > 0) || (rule->tags && rule->removes_markers)) {
         return s3_refuse(why, S3_InvalidRequest, "The rule '%s' can select uploads and delete markers only by prefix.",
                          rule->id);
     }
@@ -301,12 +289,24 @@ uint64_t s3_lifecycle_due_ms(const struct s3_lifecycle *l, const struct s3_lifec
     return earliest_ms;
 }
 
+bool s3_lifecycle_selects_all(const struct lifecycle_rule *rule) {
+    return rule->enabled && rule->prefix[0] == '\0' && !filters_objects(rule);
+}
+
+bool s3_lifecycle_deletes_files(const struct s3_lifecycle *l) {
+    for (size_t i = 0; l && i < l->count; i++) {
+        if (l->rules[i].enabled && deletes_files(&l->rules[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *s3_lifecycle_prefix(struct http_arena *arena, const struct s3_lifecycle *l, bool uploads) {
     char *common = NULL;
     for (size_t i = 0; l && i < l->count; i++) {
         const struct lifecycle_rule *rule = &l->rules[i];
-        bool on_objects = rule->days > 0 || rule->date_ms != S3_NEVER || rule->removes_markers ||
-                          rule->noncurrent_days > 0 || rule->newer_kept > 0;
+        const bool on_objects = deletes_files(rule) || rule->removes_markers;
         if (rule->enabled && (uploads ? rule->upload_days > 0 : on_objects)) {
             size_t size = 0;
             if (!common) {

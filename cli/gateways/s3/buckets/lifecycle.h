@@ -6,8 +6,28 @@
 #include "cli/gateways/s3/request.h"
 
 #define S3_NEVER UINT64_MAX
+#define S3_LIFECYCLE_ELECTION "s3-system/lifecycle" /* of the gateway that applies the rules */
+#define S3_LIFECYCLE_CLOCK "s3 lifecycle"           /* the purpose of an attestation that only reads the swarm's time */
 
-struct s3_lifecycle;
+/* A count of days is 0 if the rule has no such action. */
+struct lifecycle_rule {
+    const struct s3_element *element;
+    const char *id, *prefix;
+    bool enabled;
+    const struct s3_element *tags; /* the first <Tag> */
+    uint64_t size_above, size_below;
+    bool has_size_above;
+    uint64_t days, date_ms;
+    bool removes_markers;
+    uint64_t noncurrent_days, newer_kept;
+    uint64_t upload_days;
+};
+
+struct s3_lifecycle {
+    struct lifecycle_rule *rules;
+    size_t count;
+};
+
 /* Returns NULL if the <LifecycleConfiguration> is refused. The result points into `root`, and lives in the arena. */
 const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *arena, const struct s3_element *root,
                                               struct s3_refusal *why);
@@ -32,6 +52,10 @@ struct s3_lifecycle_item {
 /* Returns the time from which a rule removes the item, or S3_NEVER. `l` and `ret_rule_id` may be NULL. */
 uint64_t s3_lifecycle_due_ms(const struct s3_lifecycle *l, const struct s3_lifecycle_item *item,
                              const char **ret_rule_id);
+/* Whether the rule is enabled, and has no filter. */
+bool s3_lifecycle_selects_all(const struct lifecycle_rule *rule);
+/* Whether an enabled rule removes current or old versions. `l` may be NULL. */
+bool s3_lifecycle_deletes_files(const struct s3_lifecycle *l);
 /* Returns the longest prefix of all keys whose uploads, or else whose objects, a rule can remove; NULL if none can. */
 const char *s3_lifecycle_prefix(struct http_arena *arena, const struct s3_lifecycle *l, bool uploads);
 

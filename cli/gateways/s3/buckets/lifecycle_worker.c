@@ -8,14 +8,13 @@
 #include <time.h>
 
 #include "cli/gateways/http/handle.h"
+#include "cli/gateways/s3/buckets/lifecycle.h"
 #include "cli/gateways/s3/buckets/lifecycle_sweep.h"
 #include "cli/lib/shoal_gateway.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
-#define ELECTION "s3-system/lifecycle"
-#define CLOCK_PURPOSE "s3 lifecycle"
 #define TIME_SPACE "s3-system/time"
 #define TIME_KEY "lifecycle"
 #define RESET_REMEDY "run 'shoal kv rm " TIME_SPACE " " TIME_KEY "'"
@@ -157,7 +156,7 @@ static void time_loaded(struct shoal_op *op, void *ctx) {
         reading_failed(w, "its record is malformed; check the clocks, and " RESET_REMEDY);
         return;
     }
-    start_op(w, shoal_attest(w->shoal, CLOCK_PURPOSE, 1), clock_read);
+    start_op(w, shoal_attest(w->shoal, S3_LIFECYCLE_CLOCK, 1), clock_read);
 }
 
 static void begin_pass(struct s3_lifecycle_worker *w, uint64_t now_ms) {
@@ -186,7 +185,7 @@ static bool run_election(struct s3_lifecycle_worker *w) {
     bool wanted = s3_config_is_current(w->config) &&
                   s3_config_next_with(w->config, S3_SETTING_LIFECYCLE, (char[SHOAL_BUCKET_MAX + 1]){""});
     if (wanted && !w->election) {
-        w->election = shoal_op_set_wait(shoal_elect(w->shoal, ELECTION, SHOAL_FOREVER, NULL), 0);
+        w->election = shoal_op_set_wait(shoal_elect(w->shoal, S3_LIFECYCLE_ELECTION, SHOAL_FOREVER, NULL), 0);
     }
     int rc = SHOAL_DONE;
     if (wanted) {

@@ -1,73 +1,46 @@
-/** The buckets and their settings. */
+/** The list of buckets. */
 import { api } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
-import { number, size } from '../lib/format.js';
+import { count, number, size } from '../lib/format.js';
 import { ON_DEMAND, poll } from '../lib/poll.js';
 import { isAdmin, mayChangeAnything } from '../lib/rights.js';
 import { link } from '../lib/route.js';
-import { dialogFooter, openDialog } from '../ui/dialog.js';
-import { textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
 import { Pager, pageOf } from '../ui/pager.js';
 import { table, truncationNote } from '../ui/table.js';
-import { toast } from '../ui/toast.js';
-import { badge, button, facts, muted, pageHeader, placeholder, usageBar } from '../ui/widgets.js';
+import { badge, button, muted, pageHeader, placeholder, usageBar } from '../ui/widgets.js';
+import { createBucket, editSettings, showSettings } from './bucket_settings.js';
 import { entryLabel } from './entry.js';
 
 /** @import { Bucket, Context } from '../lib/types.js' */
 
-/** @type {Record<string, string | undefined>} The server decides which settings exist. A hint is optional. */
-const HINTS = {
-    versions: 'Old versions to keep of each file, from 0 to 100',
-    keep: 'How long to keep an old version: 12h, 30d or forever',
-    files: 'Limit for the number of files; 0 means none',
-    size: 'Limit for the total size, such as 2TB; 0 means none',
-    versioning: 'enabled or suspended. It cannot be turned off again.',
-    'object-lock': 'on, governance:30d or compliance:7y. It cannot be turned off again.',
-    class: 'replicated, or coded to store large files in less space',
-    after: 'The age at which files are coded, such as 30d; 0 codes them as they are written',
-    compress: 'zstd or none',
-};
+const STALLED = 'No S3 gateway applies the expiry rules at present, so no file expires.';
 
 /**
  * @param {Bucket} bucket
  * @param {() => void} onChange
  */
-function editSettings({ name, settings }, onChange) {
+function confirmRemoval({ name }, onChange) {
     openForm({
-        title: `Settings of ${name}`,
-        body: h('div', { class: 'columns' }, Object.entries(settings).map(([setting, value]) =>
-            textField(setting, setting, { value, hint: HINTS[setting] }))),
-        confirm: 'Save',
-        submit: async values => {
-            const changed = Object.entries(values).filter(([setting, value]) => value !== settings[setting]);
-            if (changed.length > 0) {
-                const { warning } = await api.patch('buckets', { name, settings: Object.fromEntries(changed) });
-                if (warning) {
-                    toast(warning, { stays: true });
-                }
-                onChange();
-            }
-        },
+        title: `Remove ${name}`,
+        body: h('p', {}, 'This removes the empty bucket with its settings, its S3 rules and its incomplete uploads. ',
+            'It cannot be undone.'),
+        confirm: 'Remove',
+        danger: true,
+        submit: () => api.delete('buckets', { name }).then(onChange),
     });
 }
 
 /** @param {Bucket} bucket */
-function showSettings({ name, settings }) {
-    openDialog(`Settings of ${name}`, facts(Object.entries(settings)), dialogFooter('Close'));
-}
-
-function createBucket() {
-    openForm({
-        title: 'New bucket',
-        body: textField('name', 'Name', { required: true, hint: 'Lower-case letters, digits, dots and hyphens' }),
-        confirm: 'Create',
-        submit: async values => {
-            const name = values.name.replace(/^s3:\/\/|\/$/g, '');
-            await api.post('buckets', { name });
-            location.hash = link('files', { path: `${name}/` });
-        },
-    });
+function nameCell(bucket) {
+    const { name, expire_days: days } = bucket;
+    return h('div', { class: 'check badges' },
+        h('a', { href: link('files', { path: `${name}/` }) }, entryLabel('bucket', name)),
+        bucket.public && badge('public', 'warn'),
+        bucket.rules?.some(rule => rule.kind === 'website') && badge('website', 'warn'),
+        bucket.expires && badge(days ? `expires after ${count(days, 'day')}` : 'has expiry rules', 'warn'),
+        bucket.settings['object-lock'] !== 'off' && badge('object lock', 'idle'),
+        (bucket.public === null || bucket.expires === null) && badge('rules unknown', 'idle'));
 }
 
 /** @param {Bucket} bucket */
@@ -89,20 +62,15 @@ export function mountBuckets(root, { session, signal }) {
         pageHeader('Files',
             button('Refresh', () => refresh()),
             h('a', { class: 'button', href: link('files', { shares: 1 }) }, 'Share links'),
-            mayChangeAnything(session) && button('New bucket', createBucket, 'primary')),
+            mayChangeAnything(session) && button('New bucket', () => createBucket(isAdmin(session)), 'primary')),
         h('section', { class: 'card' }, list));
 
     const refresh = poll(signal, ON_DEMAND, async () => {
-        const { buckets, more } = await api.get('buckets');
+        const { buckets, more, expiry_stalled: stalled } = await api.get('buckets');
         /** @param {Bucket} bucket */
         const openSettings = bucket => isAdmin(session) ? editSettings(bucket, refresh) : showSettings(bucket);
         render(list, pageOf(pager, buckets, rows => table(rows, bucket => bucket.name, 'There are no buckets yet.', [
-            {
-                title: 'Bucket',
-                cell: bucket => h('div', { class: 'check' },
-                    h('a', { href: link('files', { path: `${bucket.name}/` }) }, entryLabel('bucket', bucket.name)),
-                    bucket.public && badge('public', 'warn')),
-            },
+            { title: 'Bucket', cell: nameCell },
             { title: 'Files', kind: 'number', cell: bucket => number(bucket.files) },
             { title: 'Size', kind: 'number', cell: sizeCell },
             {
@@ -113,8 +81,12 @@ export function mountBuckets(root, { session, signal }) {
             {
                 title: 'Actions',
                 kind: 'actions',
-                cell: bucket => button('Settings', () => openSettings(bucket), 'quiet', bucket.name),
+                cell: bucket => [
+                    isAdmin(session) && bucket.files === 0
+                    && button('Remove', () => confirmRemoval(bucket, refresh), 'quiet danger', bucket.name),
+                    button('Settings', () => openSettings(bucket), 'quiet', bucket.name),
+                ],
             },
-        ])), truncationNote(more));
+        ])), truncationNote(more), stalled && h('p', { class: 'footnote' }, STALLED));
     });
 }

@@ -96,7 +96,13 @@
  * @property {number} kept_versions
  * @property {number} kept_size
  * @property {number} size_max
+ * @property {number} keep_seconds
+ * @property {number} after_seconds
  * @property {boolean | null} public
+ * @property {boolean | null} all_public
+ * @property {boolean | null} expires
+ * @property {number | null} expire_days
+ * @property {{kind: string, text: string}[]} [rules] Only for an admin.
  * @property {Record<string, string>} settings
  */
 /**
@@ -178,7 +184,7 @@
  *     events: {events: LogEvent[]},
  *     nodes: Reading & Nodes,
  *     tickets: {tickets: Ticket[]},
- *     buckets: {buckets: Bucket[], more: boolean},
+ *     buckets: {buckets: Bucket[], more: boolean, expiry_stalled: boolean},
  *     files: {files: StoredFile[], next: string | null},
  *     file: FileDetails,
  *     public: {public: 'no' | 'conditional' | 'yes' | 'unknown', sharing: boolean},

@@ -58,12 +58,29 @@ export function choiceField(name, label, choices, chosen) {
 }
 
 /**
+ * A number with its unit. Several units are a menu, whose name is NAME-unit.
+ * @param {string} name
+ * @param {string} label
+ * @param {string[]} units
+ * @param {Record<string, string>} values Has the present values under those names.
+ * @param {Attributes} attributes Those of the input.
+ */
+export function amountField(name, label, units, values, attributes) {
+    const menu = `${name}-unit`;
+    const options = units.map(unit => h('option', { selected: unit === values[menu] }, unit));
+    return labelled(label, h('span', { class: 'amount' },
+        h('input', { name, type: 'number', min: 0, value: values[name], ...attributes }),
+        units.length > 1 ? h('select', { name: menu, 'aria-label': `Unit of “${label}”` }, options) : units[0]));
+}
+
+/**
  * The form's value is "on" if the box is checked, and is missing otherwise.
  * @param {string} name
  * @param {string} label
+ * @param {boolean} [checked]
  */
-export function checkField(name, label) {
-    return h('label', { class: 'check' }, h('input', { name, type: 'checkbox' }), label);
+export function checkField(name, label, checked) {
+    return h('label', { class: 'check' }, h('input', { name, type: 'checkbox', checked }), label);
 }
 
 /**

@@ -1,0 +1,31 @@
+/* Replaces rule_commands.c in a build that cannot parse S3 rules. It prints them as they are stored. */
+#include "cli/bucket/description.h"
+#include "cli/gateways/s3/buckets/rule_commands.h"
+#include "cli/term/command.h"
+
+bool s3_rules_print(struct shoal *shoal, const struct shoal_bucket *bucket, struct json_writer *w) {
+    struct bucket_description found;
+    const char *rule;
+    json_t *document;
+    if (w) {
+        return false;
+    }
+    bucket_description_init(&found, bucket->name);
+    found.created_ms = bucket->record.created_ms;
+    const bool is_known = bucket_read_rules(shoal, &found) == CLI_DONE;
+    json_object_foreach(found.rules, rule, document) {
+        bucket_print_rule(stdout, rule, document);
+    }
+    bucket_description_release(&found);
+    return is_known;
+}
+
+int s3_rules_check(struct shoal *shoal, const char *bucket, struct bucket_rule_settings wanted, bool is_confirmed) {
+    (void)shoal, (void)wanted, (void)is_confirmed;
+    cli_error("bucket %s: public= and expire= need a program that is built with the S3 gateway", bucket);
+    return CLI_FAILED;
+}
+
+int s3_rules_apply(struct shoal *shoal, const char *bucket, struct bucket_rule_settings wanted, bool is_confirmed) {
+    return s3_rules_check(shoal, bucket, wanted, is_confirmed);
+}
