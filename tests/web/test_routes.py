@@ -969,12 +969,15 @@ class Files(Case):
         shoal(*re.search("'shoal (.*)'", refusal)[1].split())
         admin.ok("POST /api/s3-keys", name="uploader", bucket="leaving")
         for key in "ab":
-            send_to_gateway("uploader", "POST", f"leaving/{key}?uploads=")
+            send_to_gateway("uploader", "POST", f"leaving/{key}?uploads=", "-o", os.devnull)
         shoal("bucket", "create", "leaving-tree", "layout=fs")
         for name in "leaving", "leaving-tree":
             admin.ok("DELETE /api/buckets", name=name)
             self.expect(404, admin.send("DELETE /api/buckets", {"name": name}))
         self.assertNotIn("bucket/leaving/", shoal("kv", "ls", "s3-system/config"))
+        admin.ok("POST /api/buckets", name="leaving")
+        send_to_gateway("uploader", "GET", "leaving?uploads=", "-o", str(WORK / "uploads"))
+        self.assertNotIn("<Upload>", (WORK / "uploads").read_text())
         admin.ok("DELETE /api/s3-keys", name="uploader")
 
     def test_a_share_link_gives_one_version_of_one_file(self):
