@@ -129,10 +129,14 @@ static int stop_at_corruption(struct txn *txn, struct apply_op *batch, const str
     return put_rc;
 }
 
+static bool must_pause(const struct txn *txn, const struct apply_op *batch) {
+    return batch->results.size > APPLY_RESULTS_FULL || txn_space_left(txn) == 0 || disk_op_is_overdue(&batch->op);
+}
+
 static int apply_run(struct txn *txn, struct disk_op *op) {
     struct apply_op *batch = (struct apply_op *)op;
     for (uint32_t i = 0; i < batch->count; i++) {
-        if (batch->results.size > APPLY_RESULTS_FULL || (i > 0 && txn_space_left(txn) == 0)) {
+        if (i > 0 && must_pause(txn, batch)) {
             batch->count = i; /* The next operation applies the rest. */
             batch->compares = false;
             break;

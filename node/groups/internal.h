@@ -481,7 +481,10 @@ struct groups {
 
     /* early.c, waiting.c */
     struct {
-        size_t bytes; /* Of the entries that were answered, but are not applied yet. */
+        size_t bytes;   /* Of the entries that were answered, but are not applied yet. */
+        uint64_t count; /* Of those entries. */
+        uint64_t period, applied,
+            applied_before; /* The small puts that were applied in a period, and in the one before. */
         struct precedent precedents[GROUPS_PRECEDENTS];
     } early;
 
@@ -767,6 +770,7 @@ void pending_response_known(struct replica *r);
 /* early.c: the proposal has been appended to the log, or has been applied. */
 void early_proposed(struct replica *r, struct pending *pending, const struct group_request *req,
                     struct machine_time at);
+bool early_has_room(struct groups *g, const struct pending *pending); /* Whether another response may run ahead. */
 void early_applied(struct replica *r, const struct pending *pending, enum machine_verdict verdict, struct slice result);
 void pending_fail(struct replica *r, int status); /* Fails all of the replica's proposals. */
 /* waiting.c: queries */

@@ -72,6 +72,13 @@ static inline int disk_barrier(struct txn *txn, struct disk_op *op) {
     return 0;
 }
 
+/*
+ * For the `run` of a lazy write: whether it has lasted DISK_STEP_MS. It should then leave the rest of its work to
+ * another operation. A disk that seeks for each row would otherwise delay all others, and seem to hang.
+ */
+#define DISK_STEP_MS 100
+bool disk_op_is_overdue(const struct disk_op *op);
+
 /* Queues `op` for the next write transaction of the environment. */
 void disk_write(struct disk *d, enum disk_env env, struct disk_op *op);
 /* Like disk_write(), but calls `ran` and may defer the commit. */

@@ -74,6 +74,7 @@ struct writer {
     uint64_t maintain_ns;  /* when the next one is due */
     uint64_t txn_bytes_max;
     uint64_t committed_ns, commit_took_ns;
+    uint64_t began_ns;       /* when the running operation began */
     uint64_t gather_ns;      /* how long to pause after the last commit */
     struct txn *txn;         /* the open transaction, or NULL */
     bool holds_plain;        /* the transaction contains a plain write */

@@ -18,7 +18,7 @@
 #define LAZY_MS_MAX 2000
 /* With this much free space, the log's frequent commits rely on the periodic measurement. */
 #define AMPLE_FREE_BYTES (UINT64_C(8) << 30)
-/* A writer reports its results to the loop after this many operations, even if more are queued. */
+/* A writer reports its results to the loop after this many operations or DISK_STEP_MS, even if more are queued. */
 #define REPORT_OPS 64
 /*
  * The log's writer pauses between commits, in proportion to the number of operations in the last one. A commit, and the
@@ -369,11 +369,23 @@ static int writer_settle(struct writer *w, bool all_run) {
     return 0;
 }
 
+static bool has_step_passed(uint64_t since_ns) {
+    return uv_hrtime() - since_ns >= DISK_STEP_MS * NS_PER_MS;
+}
+
+bool disk_op_is_overdue(const struct disk_op *op) {
+    CHECK(op->kind == OP_LAZY);
+    return has_step_passed(op->disk->writers[op->env].began_ns);
+}
+
 static int writer_run_all(struct writer *w, struct op_queue *ops) {
+    uint64_t settled_ns = uv_hrtime();
     for (size_t count = 1; ops->first; count++) {
+        w->began_ns = uv_hrtime();
         TRY(writer_run(w, ops_pop(ops)));
-        if (count % REPORT_OPS == 0 || writer_full(w)) {
+        if (count % REPORT_OPS == 0 || writer_full(w) || has_step_passed(settled_ns)) {
             TRY(writer_settle(w, false));
+            settled_ns = uv_hrtime();
         }
     }
     return writer_settle(w, true);

@@ -215,6 +215,9 @@
     X(stripes_faults, "stripes-faults", "a slow or dying source hardly delays a striped read")                         \
     X(stripes_drawn, "stripes-drawn", "striped reads and forwarding, with the swarm and the faults that a seed draws") \
     X(forward_memory, "forward-memory", "I13, a forwarder keeps a chunk in memory until it is fetched, or 1 s")        \
+    X(cold_puts, "cold-puts", "I14, acknowledgements run only as far ahead as a cold state keeps up")                  \
+    X(cold_follower, "cold-follower", "I14, a follower that seeks for each entry does not count as stalled")           \
+    X(warm_burst, "warm-burst", "after a pause, the puts of a warm node soon run ahead of its state again")            \
     X(small_credit, "small-credit", "I13, files below 1 MiB get their whole credit at once, up to a limit")            \
     X(guarded_put, "guarded-put", "I20, a checked put takes two round trips, and a refused one is not logged")         \
     X(guarded_deposed, "guarded-deposed", "I20, a deposed leader logs no plain text that its bucket now refuses")      \

@@ -814,6 +814,10 @@ const struct store_report *disk_report(const struct disk *d, enum disk_env env) 
     return &d->reports[env];
 }
 
+bool disk_op_is_overdue(const struct disk_op *op) {
+    return op->disk->host->cold.owed_us >= DISK_STEP_MS * SIM_MS;
+}
+
 /* A simulated store has no pages, so its report is complete at the opening. */
 int disk_checking(const struct disk *d) {
     (void)d;

@@ -7,9 +7,12 @@
  * such a put. A rule or a command that knows nothing of this file therefore costs speed, and loses no data. */
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
 #define HASH_MULTIPLIER 31
+#define PERIOD_MS 500
+#define AHEAD_MIN 16
 
 /* The partitions of one bucket never share a slot. */
 static struct precedent *slot_of(struct groups *g, const struct machine_likeness *likeness) {
@@ -43,6 +46,24 @@ void early_proposed(struct replica *r, struct pending *pending, const struct gro
     }
 }
 
+static void advance_period(struct groups *g) {
+    const uint64_t period = clock_now_ms(g->params.clock) / PERIOD_MS;
+    if (period != g->early.period) {
+        g->early.applied_before = period == g->early.period + 1 ? g->early.applied : 0;
+        g->early.applied = 0;
+        g->early.period = period;
+    }
+}
+
+/* A cold state seeks for each put, and all other requests wait behind the backlog (I14). So responses run ahead only by
+ * as many puts as the state has lately applied in one period. A put beyond that is applied at once, and raises the
+ * limit. After a pause, a warm state therefore doubles it with each batch. */
+bool early_has_room(struct groups *g, const struct pending *pending) {
+    advance_period(g);
+    const uint64_t lately = MAX(g->early.applied, g->early.applied_before);
+    return g->early.count < MAX(lately, AHEAD_MIN) && g->early.bytes + pending->size <= GROUPS_EARLY_RESULTS_MAX;
+}
+
 static bool is_expected(const struct pending *pending, struct slice result) {
     return result.size == pending->expected.size && memcmp(result.bytes, pending->expected.bytes, result.size) == 0;
 }
@@ -61,6 +82,10 @@ static void end_precedents(struct replica *r) {
 
 void early_applied(struct replica *r, const struct pending *pending, enum machine_verdict verdict,
                    struct slice result) {
+    if (pending->early != EARLY_NEVER) {
+        advance_period(r->groups);
+        r->groups->early.applied++;
+    }
     if (verdict == VERDICT_CORRUPT) {
         end_precedents(r);
     }

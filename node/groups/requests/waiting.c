@@ -14,6 +14,7 @@ void pending_free(struct replica *r, struct pending *pending) {
     if (pending->early == EARLY_SENT) {
         CHECK(r->groups->early.bytes >= pending->size);
         r->groups->early.bytes -= pending->size;
+        r->groups->early.count--;
     }
     buf_release(&pending->expected);
     free(pending);
@@ -57,9 +58,10 @@ void pending_response_known(struct replica *r) {
         if (pending->index > r->commit || !is_logged(r, pending)) {
             return;
         }
-        if (pending->early == EARLY_ALLOWED && g->early.bytes + pending->size <= GROUPS_EARLY_RESULTS_MAX) {
+        if (pending->early == EARLY_ALLOWED && early_has_room(g, pending)) {
             CHECK(pending->index > r->applied);
             g->early.bytes += pending->size;
+            g->early.count++;
             pending->early = EARLY_SENT;
             pending_reply(g, pending, raft_config_committed(r->raft), pending->expected.bytes, pending->expected.size);
         }

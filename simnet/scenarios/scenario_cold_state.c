@@ -1,0 +1,113 @@
+/* A state that is not in the page cache makes a node slow, and fails no request (I14). */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/minmax.h"
+#include "simnet/scenarios/raw_client.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define SEEK_US 4000
+#define WRITERS 64
+#define PUTS 1500
+#define SMALL_SIZE 100
+#define CHUNKED_SIZE 33000
+#define WAIT_MAX_MS 3000 /* one attempt of a request */
+#define PAUSE_MS 5000
+#define BURST 300
+
+/* Keeps WRITERS puts under way, and returns the longest that one has taken. */
+static uint64_t put_many(struct raw_client *c, unsigned count, size_t size) {
+    struct sim_fixture *d = c->sim_fixture;
+    struct raw_request *puts[WRITERS];
+    uint64_t began_us[WRITERS], longest_us = 0;
+    char name[USER_NAME_SIZE];
+    for (unsigned i = 0; i < count + WRITERS && !d->script->failed; i++) {
+        const unsigned slot = i % WRITERS;
+        if (i >= WRITERS) {
+            script_expect(d->script, raw_status(puts[slot]) == 0, "a put fails");
+            longest_us = MAX(longest_us, sim_now_us(d->stage.swarm.sim) - began_us[slot]);
+        }
+        if (i < count) {
+            (void)snprintf(name, sizeof(name), "cold/%" PRIu64, c->opened);
+            began_us[slot] = sim_now_us(d->stage.swarm.sim);
+            puts[slot] = raw_put(c, name, CLIENT_ANY, c->opened, size);
+        }
+    }
+    return longest_us / SIM_MS;
+}
+
+static void restart_cold(struct sim_fixture *d, uint32_t node) {
+    fixture_stop(d, node);
+    if (!d->script->failed) {
+        sim_disk_cold_state(fixture_host(d, node), SEEK_US, SIM_COLD_PAGES_MAX);
+    }
+    fixture_start(d, node);
+    script_require(d->script, fixture_ready(d, node, 60000), "the node serves");
+}
+
+static struct node *node_at(struct sim_fixture *d, uint32_t node) {
+    return swarm_node(&d->stage.swarm, node)->node;
+}
+
+/* Acknowledgements that ran far ahead of the state would make the next read wait for all of them. */
+void scenario_cold_puts(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1, .bits = 2, .replicas = 1});
+    restart_cold(d, 1);
+    struct raw_client *c = raw_connect(d, 1, 1);
+    const uint64_t longest_ms = put_many(c, PUTS, SMALL_SIZE);
+    script_expect(s, longest_ms < WAIT_MAX_MS, "a put takes %" PRIu64 " ms", longest_ms);
+    const struct fixture_call *get = fixture_send(d, 1, USER_GET, "absent", 0, CLIENT_ANY);
+    const struct fixture_call *put = fixture_send(d, 1, USER_PUT, "large", CHUNKED_SIZE, CLIENT_ANY);
+    script_expect(s, fixture_wait_response(d, get, WAIT_MAX_MS) && fixture_wait_response(d, put, WAIT_MAX_MS),
+                  "another client waits for the acknowledged puts");
+    raw_close(c);
+    fixture_abandon(d);
+}
+
+struct catching_up {
+    struct sim_fixture *sim_fixture;
+    uint32_t group;
+    uint64_t commit;
+};
+
+static bool has_caught_up_or_hangs(const void *ctx) {
+    const struct catching_up *c = ctx;
+    return fixture_info(c->sim_fixture, 3, c->group).applied >= c->commit ||
+           groups_disk_stuck(node_groups(node_at(c->sim_fixture, 3)));
+}
+
+/* A follower gets its entries in large batches, and their seeks add up to more than a disk may take. */
+void scenario_cold_follower(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1});
+    struct raw_client *c = raw_connect(d, 1, 1);
+    fixture_stop(d, 3);
+    (void)put_many(c, PUTS, SMALL_SIZE);
+    struct catching_up up = {d, fixture_group(d, "cold/1"), 0};
+    up.commit = fixture_info(d, 1, up.group).commit;
+    if (!s->failed) {
+        sim_disk_cold_state(fixture_host(d, 3), 4 * SEEK_US, SIM_COLD_PAGES_MAX);
+    }
+    fixture_start(d, 3);
+    script_require(s, fixture_ready(d, 3, 60000), "the follower serves");
+    script_require(s, fixture_info(d, 3, up.group).applied < up.commit / 2, "the follower is far behind");
+    (void)fixture_run_until(d, 600000, has_caught_up_or_hangs, &up);
+    script_expect(s, fixture_info(d, 3, up.group).applied >= up.commit, "a disk that seeks counts as stalled");
+    raw_close(c);
+    fixture_abandon(d);
+}
+
+/* The limit falls during a pause, but a warm state raises it with the first puts of a burst. */
+void scenario_warm_burst(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1, .bits = 1, .replicas = 1});
+    struct raw_client *c = raw_connect(d, 1, 1);
+    (void)put_many(c, BURST, SMALL_SIZE);
+    fixture_run_for(d, PAUSE_MS);
+    (void)put_many(c, BURST, SMALL_SIZE);
+    fixture_run_for(d, 100);
+    fixture_hang_one(d, 1, DISK_META, PAUSE_MS);
+    const uint64_t longest_ms = put_many(c, BURST / 3, SMALL_SIZE);
+    script_expect(s, longest_ms < PAUSE_MS / 2, "the puts of a warm node wait %" PRIu64 " ms for its state",
+                  longest_ms);
+    raw_close(c);
+    fixture_abandon(d);
+}
