@@ -99,6 +99,8 @@ bool slow_disk_delays_shards(const struct chunks *c, uint32_t group);
 
 /* yield.c */
 void yield_note_client(struct chunks *c, size_t bytes); /* A client's read or write has ended. */
+#define YIELD_SCAN_SHARE 8 /* Beside clients, a routine scan takes this fraction of the time. */
+bool yield_has_clients(const struct chunks *c);
 /* Returns the time after which background work should try again, or 0 if it may start now. */
 uint64_t yield_wait_ms(struct chunks *c, enum pace_work work, enum pace_purpose purpose, uint64_t lasts_ms);
 

@@ -20,9 +20,10 @@
 #include "node/chunks/repair_internal.h"
 #include "node/chunks/swap_internal.h"
 
-#define REPAIR_GRACES 16       /* maximum grace periods for a chunk that may be in transit */
-#define REPAIR_GATHER_MS 50    /* lets the chunks of a batch be checked together */
-#define REPAIR_BEHIND_MS 10000 /* A shorter wait for a pull is normal during a burst of writes. */
+#define REPAIR_GRACES 16        /* maximum grace periods for a chunk that may be in transit */
+#define REPAIR_GATHER_MS 50     /* lets the chunks of a batch be checked together */
+#define REPAIR_AWAITED_MS 10000 /* A leader repeats its request for completeness much sooner. */
+#define REPAIR_BEHIND_MS 10000  /* A shorter wait for a pull is normal during a burst of writes. */
 
 void repair_work(struct repair *r) {
     CHECK(r->magic == REPAIR_MAGIC);
@@ -262,6 +263,7 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
     repair_lost_review(r, group);
     repair_order_hasten(&r->groups[group], index);
     if (r->groups[group].audit != AUDIT_NONE) {
+        r->audit.awaited_until_ms = clock_now_ms(c->params.clock) + REPAIR_AWAITED_MS;
         return false;
     }
     TAILQ_FOREACH(it, &r->groups[group].items, group_link) {

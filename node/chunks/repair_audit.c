@@ -7,7 +7,10 @@
  *
  *   IDLE ──▶ LISTING ──▶ SORTING ──▶ ADDING ──▶ IDLE
  *
- * A group's cursor moves only when all of a window has been added, so an abandoned window is listed again. */
+ * A group's cursor moves only when all of a window has been added, so an abandoned window is listed again.
+ *
+ * The audit after a start usually finds nothing, and may seek for hours (I19). While no chunk is missing and nothing
+ * waits for it, it takes small steps, and leaves most of the time to clients. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -283,11 +286,24 @@ static bool has_room(const struct repair *r) {
            r->item_count - r->stranded_count < repair_audit_items_max(r);
 }
 
+static bool is_routine(const struct repair *r) {
+    const bool is_awaited = clock_now_ms(r->chunks->params.clock) < r->audit.awaited_until_ms;
+    return !is_awaited && !r->distrusted && !chunks_are_missing(r->chunks, GROUPS_ROOT);
+}
+
+/* The end of a check, or the next review, continues the audit. */
+static bool must_rest(const struct repair *r) {
+    const bool has_turn = clock_now_ms(r->chunks->params.clock) < r->audit.turn_until_ms;
+    const bool is_checking = r->audit.phase == WINDOW_ADDING && r->check.busy;
+    return is_routine(r) && (is_checking || (!has_turn && yield_has_clients(r->chunks)));
+}
+
 static void continue_adding(struct repair *r) {
     struct chunk_audit *a = &r->audit;
     size_t count;
     const struct listed_chunk *chunks = window_of(a, &count);
-    while (a->next < count && has_room(r)) {
+    const uint32_t items_max = is_routine(r) ? r->item_count + REPAIR_CHECKS : UINT32_MAX;
+    while (a->next < count && has_room(r) && r->item_count < items_max) {
         add_chunk(r, &chunks[a->next++]);
     }
     if (a->next < count) {
@@ -307,7 +323,7 @@ static void continue_adding(struct repair *r) {
 
 void repair_audit_work(struct repair *r) {
     struct chunk_audit *a = &r->audit;
-    if (a->is_busy) {
+    if (a->is_busy || must_rest(r)) {
         return;
     }
     if (a->phase == WINDOW_ABANDONED) {

@@ -14,9 +14,10 @@
 #define REPAIR_QUEUES (2 * REPAIR_RANKS)
 #define REPAIR_BACKOFF_MIN_MS 500
 #define REPAIR_BACKOFF_MAX_MS 16000
-#define REPAIR_REFS 16   /* references of one chunk that are read at once */
-#define SHOWN_DIGEST 8   /* bytes of a digest in a log line */
-#define FOUND_BY_AUDIT 0 /* the index of an item whose reference may be of any age */
+#define REPAIR_AUDIT_TURN_MS 2000 /* after a request; a small or warm store needs no more */
+#define REPAIR_REFS 16            /* references of one chunk that are read at once */
+#define SHOWN_DIGEST 8            /* bytes of a digest in a log line */
+#define FOUND_BY_AUDIT 0          /* the index of an item whose reference may be of any age */
 
 enum item_state { ITEM_WAITING, ITEM_READY, ITEM_CHECKING, ITEM_MISSING, ITEM_PULLING };
 
@@ -135,6 +136,8 @@ struct chunk_audit {
     struct buf window;
     uint32_t next; /* ADDING */
     struct disk_op sort;
+    uint64_t awaited_until_ms; /* a change of a group waits for it */
+    uint64_t turn_until_ms;    /* it may work beside clients, although it is routine */
 };
 
 /* The transfer of one missing chunk. */

@@ -26,6 +26,7 @@ void repair_audit_request(struct repair *r, struct repair_group *g) {
     if (g->is_exempt || g->is_paused) {
         return;
     }
+    r->audit.turn_until_ms = clock_now_ms(r->chunks->params.clock) + REPAIR_AUDIT_TURN_MS;
     if (g->audit == AUDIT_RUNNING || g->added.begun) {
         g->again = true;
     } else if (g->audit == AUDIT_NONE) {

@@ -188,5 +188,7 @@ void repair_order_fire(struct timer *t) {
             repair_order_hasten(g, UINT64_MAX);
         }
     }
+    const uint64_t turn_until_ms = clock_now_ms(r->chunks->params.clock) + REVIEW_MS / YIELD_SCAN_SHARE;
+    r->audit.turn_until_ms = MAX(r->audit.turn_until_ms, turn_until_ms);
     repair_work(r);
 }

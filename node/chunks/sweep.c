@@ -62,7 +62,8 @@ struct sweep {
     uint32_t count;
     bool is_scanned; /* the current or last page belongs to a scan */
     uint64_t page_began_ms;
-    uint64_t pass_ms; /* the length of this scan so far */
+    uint64_t yields_until_ms; /* after a page that has waited for the disk */
+    uint64_t pass_ms;         /* the length of this scan so far */
 };
 
 static struct sweep *sweep_of(struct disk_op *op) {
@@ -114,7 +115,9 @@ static void check_later(struct sweep *s, const struct digest *digest) {
 
 static void page_end(struct sweep *s) {
     if (s->is_scanned) {
-        s->pass_ms += MIN(now_ms(s) - s->page_began_ms + SWEEP_PAUSE_MS, SWEEP_PAGE_MS_MAX);
+        const uint64_t took_ms = now_ms(s) - s->page_began_ms;
+        s->pass_ms += MIN(took_ms + SWEEP_PAUSE_MS, SWEEP_PAGE_MS_MAX);
+        s->yields_until_ms = s->page_began_ms + YIELD_SCAN_SHARE * MIN(took_ms, SWEEP_PAGE_MS_MAX);
     }
     s->count = 0;
     s->state = SWEEP_IDLE;
@@ -353,6 +356,8 @@ static void sweep_fire(struct timer *t) {
     } else if (drops_are_crowded(s->chunks)) {
         sweep_after(
             s, SWEEP_PAUSE_MS); /* a long queue lets the deletions in each file share their syncs, but is bounded */
+    } else if (now_ms(s) < s->yields_until_ms && yield_has_clients(s->chunks) && !groups_free_space_low(g)) {
+        sweep_after(s, s->yields_until_ms - now_ms(s));
     } else {
         begin_page(s);
     }
