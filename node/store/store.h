@@ -20,6 +20,7 @@
 #define STORE_INDEX_MAP_SHARE 16     /* the index maps this share of the store's map size */
 
 struct store;
+struct warmer; /* warm.h */
 
 struct store_options {
     const char *path;    /* the directory; created with mode 0700 if missing */
@@ -27,7 +28,8 @@ struct store_options {
     uint64_t file_limit; /* the largest size of one file, in bytes; 0: unknown */
     uint64_t timeout_ms; /* time limit of the page check at opening; 0: none */
     uint64_t reads_max;  /* with timeout_ms: it reads about so many pages, and store_check_slice() the rest; 0: none */
-    bool bulk;           /* values are large and seldom read, so appended data is evicted from the page cache */
+    struct warmer *warmer; /* reads the file before the opening, and the rest in store_check_slice(); may be NULL */
+    bool bulk;             /* values are large and seldom read, so appended data is evicted from the page cache */
     /* Not for store_open_log: nothing in the directory is written, locked or repaired, and no other process may write
      * there. A corrupt structure is ERR_CORRUPT, and a missing store ERR_NOT_FOUND. */
     bool read_only;
@@ -84,6 +86,8 @@ struct span_limits {
     unsigned readers_max; /* open read transactions */
 };
 struct span_limits store_span_limits(const struct store *base);
+/* Reads the pages that the put of any chunk needs into the page cache. It counts as a reader. */
+void store_span_warm(struct store *base, struct warmer *warmer);
 /*
  * Takes one step of indexing and compaction, with the rules and results of store_reclaim(). ERR_CORRUPT also if a
  * reader has found the index corrupt.
@@ -163,6 +167,7 @@ uint64_t store_position(const struct store *s);
 bool store_checking(const struct store *s);
 /*
  * Checks the next pages for a fraction of a second, while other threads use the store. Only one thread may call it.
+ * With a warmer, it may also read in advance, for as long as one pass over the file takes.
  * ERR_CORRUPT: stop using the store; the next opening repairs it. After any other error, call it again later.
  */
 int store_check_slice(struct store *s);

@@ -7,7 +7,8 @@
 struct sys_resources {
     unsigned cores; /* at least 1; a quota of a part of a core counts as a whole one */
     uint64_t memory_bytes;
-    unsigned threads; /* a limit that other processes may share; a low one also lowers `cores` */
+    unsigned threads;      /* a limit that other processes may share; a low one also lowers `cores` */
+    uint64_t unused_bytes; /* of the memory, at this moment; the page cache counts as used */
 };
 
 /* Considers the processor affinity, the physical memory, and the limits of the process and its cgroups. */

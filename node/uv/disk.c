@@ -11,6 +11,7 @@
 #include "node/system/disk.h"
 #include "node/system/process.h"
 #include "node/system/storage.h"
+#include "node/system/system.h"
 #include "node/system/threads.h"
 #include "node/uv/address_space_internal.h"
 #include "node/uv/disk_internal.h"
@@ -23,6 +24,8 @@
 #define CHECK_STATE_MS 1000
 #define CHECK_STATE_READS 2048
 #define CHECK_RETRY_MS 20
+/* A start waits so long for the state to be read. Beside clients that takes twice as long, and slows them down. */
+#define WARM_STATE_MS 4000
 #define DRAINED_FILE_SHARE 256 /* of the capacity, for one chunk file without holes */
 #define DRAINED_FILE_LEAST (32u << 20)
 #define IDLE_FILES_MAX 128           /* chunk files that stay open */
@@ -265,7 +268,7 @@ static void stop_threads(struct disk *d) {
         writer_expedite(&d->writers[i], true);
     }
     pool_stop(d);
-    atomic_store(&d->checker_stop, true);
+    atomic_store(&d->warmer.stops, true);
     if (d->checker_started) {
         CHECK(uv_thread_join(&d->checker) == 0);
     }
@@ -498,6 +501,8 @@ static void open_store(void *arg) {
     if (o->env == DISK_META && d->checks_in_background) {
         options.timeout_ms = CHECK_STATE_MS;
         options.reads_max = CHECK_STATE_READS;
+        options.warmer = &d->warmer;
+        d->warmer.until_ms = sys_monotonic_ms() + WARM_STATE_MS;
     }
     o->status = openers[o->env](&options, &d->reports[o->env], &d->stores[o->env]);
 }
@@ -556,7 +561,9 @@ static int open_stores(struct disk *d, const struct uv_disk_options *options) {
 static void checker_main(void *disk) {
     struct disk *d = disk;
     sys_thread_set_name("shoal-checker");
-    while (disk_checking(d) && !atomic_load(&d->checker_stop)) {
+    d->warmer.until_ms = 0;
+    d->warmer.yields = true;
+    while (disk_checking(d) && !atomic_load(&d->warmer.stops)) {
         int rc = store_check_slice(d->stores[DISK_META]);
         if (rc == ERR_CORRUPT) {
             disk_fail(d, rc);
@@ -565,6 +572,9 @@ static void checker_main(void *disk) {
         if (rc != 0) {
             uv_sleep(CHECK_RETRY_MS);
         }
+    }
+    if (!d->maps.cut) { /* otherwise the pool may have all the readers that fit */
+        store_span_warm(d->stores[DISK_CHUNKS], &d->warmer);
     }
 }
 

@@ -28,6 +28,7 @@
 #include "node/store/file_system.h"
 #include "node/store/disk_budget.h"
 #include "node/store/store.h"
+#include "node/store/warm.h"
 #include "node/uv/uv_disk.h"
 
 #define PATH_SIZE 4096
@@ -134,7 +135,7 @@ struct disk {
     size_t writers_started;
     uv_thread_t checker; /* runs while disk_checking() */
     bool checker_started;
-    atomic_bool checker_stop;
+    struct warmer warmer; /* the opening's, and then the checker's */
 
     uv_thread_t pool[POOL_THREADS_MAX];
     size_t pool_started;

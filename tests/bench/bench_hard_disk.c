@@ -8,7 +8,7 @@
  * The disk transfers 180 MB/s, or $BENCH_DISK_MB_S if that is above 0. A seek takes 4 ms within 64 MiB and 8 ms beyond,
  * and a short gap ahead takes the time to pass over it. Writes wait in a cache of 32 MiB, and a flush that has any
  * takes at least 4 ms. Cached writes and waiting reads are served in the order of their addresses. A read within the
- * last 2 MiB that have passed the head is free. */
+ * last 2 MiB that have passed the head is free. $BENCH_DISK_SEEK_MS adds to each seek. */
 #define FUSE_USE_VERSION 31
 #include <err.h>
 #include <errno.h>
@@ -44,6 +44,7 @@ struct disk_request {
 struct hard_disk {
     char *medium;
     double bytes_per_s;
+    double added_seek_s;
     atomic_bool is_instant;
     struct disk_request *_Atomic reads[READS_MAX]; /* They queue without the mutex. A served one has the size 0. */
     pthread_mutex_t arm;                           /* guards the rest, and is held while the disk works */
@@ -68,7 +69,7 @@ static double visit(struct hard_disk *d, struct disk_request r) {
     }
     d->seeks++;
     d->passed_bytes = r.size;
-    return (labs(gap) < NEAR_BYTES ? NEAR_SEEK_S : FAR_SEEK_S) + (double)r.size / d->bytes_per_s;
+    return (labs(gap) < NEAR_BYTES ? NEAR_SEEK_S : FAR_SEEK_S) + d->added_seek_s + (double)r.size / d->bytes_per_s;
 }
 
 /* Waits for the end of work that could begin at `since_s`. */
@@ -267,6 +268,8 @@ int main(int argc, char **argv) {
     const char *given = getenv("BENCH_DISK_MB_S");
     const long mb_s = given ? strtol(given, NULL, 10) : 0;
     d.bytes_per_s = 1e6 * (double)(mb_s > 0 ? mb_s : USUAL_MB_S);
+    const char *added_ms = getenv("BENCH_DISK_SEEK_MS");
+    d.added_seek_s = added_ms ? strtod(added_ms, NULL) / 1e3 : 0;
     d.medium = mmap(NULL, DISK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (d.medium == MAP_FAILED) {
         err(1, "cannot map the medium");

@@ -3,24 +3,14 @@
 # It then serves 16 striped reads from a slow disk. No node exceeds the private memory that the manual states.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
-[ -z "${SANITIZE:-}" ] || skip "a sanitizer needs more memory"
-LIMIT=$((256 << 20))
+# shellcheck source=tests/e2e/cgroup_lib.sh
+. "$e2e/cgroup_lib.sh"
 PRIVATE_KIB=$((200 << 10))
 
-if [ -d /sys/fs/cgroup/memory ]; then
-    cgroup=/sys/fs/cgroup/memory$(sed -n 's/^[0-9]*:memory://p' /proc/self/cgroup)/${work##*/}
-    limit_file=memory.limit_in_bytes
-else
-    cgroup=/sys/fs/cgroup/${work##*/}
-    limit_file=memory.max
-fi
-[ "$(stat -f -c %T "$work")" != tmpfs ] || skip 'the data would count as memory'
-mkdir "$cgroup" 2>/dev/null || skip 'cannot create a cgroup'
 at_end() {
-    until_true 10 rmdir "$cgroup"
+    remove_cgroup
 }
-[ -f "$cgroup/$limit_file" ] || skip 'there is no memory controller'
-echo "$LIMIT" >"$cgroup/$limit_file" || fail "setting the limit"
+new_cgroup $((256 << 20))
 
 await_transfers() {
     pids="$pids $transfers"

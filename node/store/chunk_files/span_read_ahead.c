@@ -84,3 +84,42 @@ void span_begin_preload(struct span_store *s, const struct span_visit *visit) {
     memset(s->regions, 0, sizeof(s->regions));
     CHECK(pthread_mutex_unlock(&s->mutex) == 0);
 }
+
+/* ---- after a start ---- */
+
+static bool read_some_leaves(struct span_store *s, uint32_t number, struct warmer *warmer, uint64_t *at_bytes) {
+    struct span_visit visit;
+    if (!warm_continues(warmer) || span_visit_begin(s, number, false, &visit) != 0) {
+        return false;
+    }
+    bool has_more = true;
+    if (*at_bytes == 0) {
+        const uint64_t tree_bytes = store_lmdb_survey_leaves(visit.txn, TABLE_CHUNKS).tree_bytes;
+        has_more = tree_bytes > 0 && tree_bytes <= warm_allowed_bytes(warmer->taken_bytes);
+        warmer->taken_bytes += tree_bytes;
+    }
+    if (has_more) {
+        has_more = store_lmdb_read_leaves(visit.txn, TABLE_CHUNKS, 0, at_bytes);
+    }
+    span_visit_end(s, &visit);
+    return has_more;
+}
+
+/* A put and the audit look for each chunk in the index, and in every file that is not indexed. */
+void store_span_warm(struct store *base, struct warmer *warmer) {
+    struct span_store *s = (struct span_store *)base;
+    char path[PATH_SIZE];
+    struct buf files;
+    uint64_t at_bytes = 0;
+    span_path(s, SPAN_INDEX, "", path);
+    warm_file(warmer, path, WARM_SOME, &at_bytes);
+
+    buf_init(&files, SPAN_LIST_BYTES_MAX);
+    (void)span_list_files(s, false, &files);
+    for (size_t i = 0; i < span_list_count(&files); i++) {
+        at_bytes = 0;
+        while (read_some_leaves(s, span_list_at(&files, i), warmer, &at_bytes)) {
+        }
+    }
+    buf_release(&files);
+}

@@ -1,10 +1,13 @@
-/* The walk of pages.c, which commit_search.c uses to test its candidates. */
+/* The walk of pages.c, and the layout that it shares with its neighbours. */
 #ifndef SHOAL_PAGE_WALK_INTERNAL_H
 #define SHOAL_PAGE_WALK_INTERNAL_H
 
 #include "node/base/buf.h"
 #include "node/store/repair/pages_internal.h"
 
+#define META_MAGIC 0xBEEFC0DEu
+#define META_VERSION 1
+#define PAGE_HEAD 16
 #define METAS 2
 #define NODE_TREE 0x02    /* the value is a tree header */
 #define TREE_NUMBERS 0x08 /* keys are native integers */
@@ -13,6 +16,15 @@
 #define ROOTS_MAX 32
 #define PAGE_MIN 512
 #define PAGE_MAX 65536
+
+/* MDB_meta, which follows the page header. */
+struct meta {
+    uint32_t magic, version;
+    uint64_t address, map_size;
+    struct tree_head trees[2];
+    uint64_t last_page, txn;
+};
+_Static_assert(sizeof(struct meta) == 136, "as LMDB has it");
 
 /* One check or scan of a file. */
 struct page_walk {
@@ -48,6 +60,10 @@ struct page_node {
     uint32_t size;
     size_t bytes; /* space that the node takes in the page */
 };
+
+static inline void mark(uint8_t *bits, uint64_t page) {
+    bits[page / 8] |= (uint8_t)(1u << page % 8);
+}
 
 static inline bool is_marked(const uint8_t *bits, uint64_t page) {
     return bits[page / 8] & (1u << page % 8);

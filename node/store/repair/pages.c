@@ -19,25 +19,12 @@
 #include "node/store/repair/page_walk_internal.h"
 #include "node/store/store_impl.h"
 
-#define META_MAGIC 0xBEEFC0DEu
-#define META_VERSION 1
-#define PAGE_HEAD 16
 #define NODE_HEAD 8
 #define NODE_BIG 0x01 /* the value is in an overflow run */
 #define READS_PER_CLOCK 64
-#define HEADS_MAX 65536      /* overflow headers to rewrite; with more, the file counts as corrupt */
-#define FOREIGN_PAGE_HEAD 24 /* of LMDB 1.0, which adds a transaction id */
+#define HEADS_MAX 65536 /* overflow headers to rewrite; with more, the file counts as corrupt */
 #define SCAN_VALUE_MAX (2 * TXN_VALUE_MAX)
 #define PAGES_MAX ((uint64_t)1 << 40)
-
-/* MDB_meta, which follows the page header. */
-struct meta {
-    uint32_t magic, version;
-    uint64_t address, map_size;
-    struct tree_head trees[2];
-    uint64_t last_page, txn;
-};
-_Static_assert(sizeof(struct meta) == 136, "as LMDB has it");
 
 /* A tree being checked, with the pages and entries counted so far. */
 struct page_tree {
@@ -122,8 +109,13 @@ static void leave_out(struct page_tree *t, struct slice first) {
 
 /* ---- pages ------------------------------------------------------------------------------------------------------- */
 
-static void mark(uint8_t *bits, uint64_t page) {
-    bits[page / 8] |= (uint8_t)(1u << page % 8);
+static bool skips_page(struct page_tree *t, uint64_t page, bool is_branch) {
+    const struct pages_visit *visit = t->walk->options->visit;
+    if (!visit || !visit->page || visit->page(visit->ctx, page, is_branch || !t->named)) {
+        return false;
+    }
+    t->partial = true;
+    return true;
 }
 
 /* Marks pages as used. Returns false if they are out of range or already used. */
@@ -333,6 +325,9 @@ static bool check_overflow_run(struct page_tree *t, uint64_t leaf, const struct 
         }
         t->overflows += count;
         return true;
+    }
+    if (skips_page(t, first, false)) {
+        return false;
     }
     const bool is_readable = file_read(w->fd, &h, sizeof(h), first * w->page_size);
     if (!is_readable || h.number != first || h.kind != KIND_OVERFLOW || h.u.pages < count) {
@@ -550,13 +545,16 @@ static const char *load_page(const struct page_tree *t, uint64_t number, bool le
 
 static void check_page(struct page_tree *t, uint64_t number, unsigned depth, struct key_range bounds) {
     struct page_walk *w = t->walk;
+    w->reads++;
+    if (skips_page(t, number, depth < t->head.depth)) {
+        return;
+    }
     bool claimed = claim(w, number, 1);
     uint8_t *page = calloc(1, w->page_size);
     if (!page) {
         w->error = ERR_NOMEM;
         return;
     }
-    w->reads++;
     const char *fault = "the page is out of range or referenced twice";
     if (claimed) {
         fault = load_page(t, number, depth == t->head.depth, bounds, page);
@@ -852,7 +850,7 @@ static void check_trees(struct page_walk *w) {
 
     /* A slice always checks the free list, however long the tables took. */
     if (w->from) {
-        w->until_ns = 0;
+        w->until_ns = w->reads_max = 0;
         w->given_up = false;
     }
     if (must_stop(w)) {
@@ -940,10 +938,10 @@ int pages_check(const char *file, const struct pages_options *options, struct st
     return check_file(&(struct page_walk){.file = file, .options = options, .report = report});
 }
 
-int pages_check_slice(const char *file, const struct pages_view *view, uint64_t timeout_ns, struct pages_position *at) {
-    const struct pages_options options = {.timeout_ns = timeout_ns};
+int pages_check_slice(const char *file, const struct pages_view *view, const struct pages_options *options,
+                      struct pages_position *at) {
     struct page_walk w = {.file = file,
-                          .options = &options,
+                          .options = options,
                           .from = at,
                           .next.done = true,
                           .txn = view->txn,
@@ -960,33 +958,4 @@ int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *
     struct page_walk w = {.file = file, .options = &options, .range = range};
     TRY(check_file(&w));
     return w.root_count > 0 ? 0 : ERR_CORRUPT;
-}
-
-/* One corrupt version number does not count, so both meta pages must have the same one. */
-static bool has_other_version(int fd) {
-    struct meta first, second;
-    if (!file_read(fd, &first, sizeof(first), PAGE_HEAD)) {
-        return false;
-    }
-    const uint64_t page_size = first.trees[FREE_TREE].pad;
-    if (first.magic != META_MAGIC || first.version == META_VERSION || page_size < PAGE_MIN) {
-        return false;
-    }
-    if (!file_read(fd, &second, sizeof(second), page_size + PAGE_HEAD)) {
-        return false;
-    }
-    return second.magic == META_MAGIC && second.version == first.version;
-}
-
-/* In an LMDB 0.9 file, the offset FOREIGN_PAGE_HEAD holds a map address, which is 0. */
-bool pages_format_is_foreign(const char *file) {
-    uint32_t magic = 0;
-    int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0) {
-        return false;
-    }
-    bool moved = file_read(fd, &magic, sizeof(magic), FOREIGN_PAGE_HEAD) && magic == META_MAGIC;
-    bool renumbered = has_other_version(fd);
-    (void)close(fd);
-    return moved || renumbered;
 }

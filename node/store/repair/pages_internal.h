@@ -59,6 +59,9 @@ struct pages_visit {
     void (*lost)(void *ctx, const struct slice *table, struct slice first, struct slice last);
     /* Called before the rows of a table, with the number that its header records. */
     void (*table)(void *ctx, struct slice name, uint64_t rows);
+    /* Called before a page is read. False skips it, and all below it. Its number may be out of range. `recurs`: later
+     * slices may read it too. */
+    bool (*page)(void *ctx, uint64_t page, bool recurs);
 };
 
 struct pages_options {
@@ -107,11 +110,12 @@ struct pages_view {
 };
 
 /*
- * Checks a file that LMDB has open: the tables from *at for about `timeout_ns`, and then the free list against those
- * pages. The caller must keep the read transaction open, which keeps the pages from changing. The counts of
- * a table are verified only if one slice covers it. Advances *at on success. ERR_BUSY: a commit has replaced the meta
+ * Checks a file that LMDB has open: the tables from *at within the limits of `options`, and then the free list against
+ * those pages. The caller must keep the read transaction open, which keeps the pages from changing. The counts of a
+ * table are verified only if one slice covers it. Advances *at on success. ERR_BUSY: a commit has replaced the meta
  * page, so retry with a new transaction. Other results as for pages_check().
  */
-int pages_check_slice(const char *file, const struct pages_view *view, uint64_t timeout_ns, struct pages_position *at);
+int pages_check_slice(const char *file, const struct pages_view *view, const struct pages_options *options,
+                      struct pages_position *at);
 
 #endif

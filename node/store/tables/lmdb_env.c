@@ -22,6 +22,7 @@
 #include "node/store/repair/originals.h"
 #include "node/store/repair/row_salvage_internal.h"
 #include "node/store/store_impl.h"
+#include "node/store/warm.h"
 #include "node/system/process.h"
 
 #define PATH_SIZE 4096
@@ -34,7 +35,6 @@
 #define OPENINGS_APART_S 600 /* the count restarts if openings are further apart */
 #define OPENINGS_MAX 6       /* after this many unclosed openings, the check has no time limit */
 #define CHECK_FACTOR 16
-#define SLICE_NS 250000000u /* a slice holds a read transaction, which keeps freed pages from reuse */
 #define NAME_MAX_BYTES 32
 
 int lmdb_env_error(int rc) {
@@ -408,10 +408,15 @@ static int check_pages(const struct lmdb_env_options *options, const char *data,
     const struct pages_options check = {.timeout_ns = options->timeout_ns * factor,
                                         .reads_max = options->reads_max * factor,
                                         .exact_runs = options->exact_runs};
+    const bool is_long = options->timeout_ns == 0 || factor != 1;
+    if (is_long && !options->exact_runs) {
+        uint64_t at_bytes = 0;
+        warm_file(&(struct warmer){0}, options->path, WARM_SOME, &at_bytes);
+    }
     return survey_file(data, check, false, report);
 }
 
-int lmdb_env_check_slice(MDB_env *env, struct pages_position *at) {
+int lmdb_env_check_slice(MDB_env *env, const struct pages_options *options, struct pages_position *at) {
     char data[PATH_SIZE];
     const char *path;
     MDB_stat stat;
@@ -419,7 +424,7 @@ int lmdb_env_check_slice(MDB_env *env, struct pages_position *at) {
     CHECK(mdb_env_get_path(env, &path) == 0 && mdb_env_stat(env, &stat) == 0);
     TRY(join(data, path, STORE_DATA_NAME));
     TRY(lmdb_env_error(mdb_txn_begin(env, NULL, MDB_RDONLY, &txn)));
-    int rc = pages_check_slice(data, &(const struct pages_view){mdb_txn_id(txn), stat.ms_psize}, SLICE_NS, at);
+    int rc = pages_check_slice(data, &(const struct pages_view){mdb_txn_id(txn), stat.ms_psize}, options, at);
     mdb_txn_abort(txn);
     return rc;
 }

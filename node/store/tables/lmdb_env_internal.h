@@ -80,6 +80,6 @@ void lmdb_env_discard_copy(const char *path);
 /* Checks the structure and changes nothing. ERR_NOT_FOUND: there is no environment; ERR_CORRUPT. */
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report);
 /* Runs pages_check_slice() on the last commit of an open environment. Any thread may call it. */
-int lmdb_env_check_slice(MDB_env *env, struct pages_position *at);
+int lmdb_env_check_slice(MDB_env *env, const struct pages_options *options, struct pages_position *at);
 
 #endif

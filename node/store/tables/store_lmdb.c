@@ -205,6 +205,7 @@ static void lmdb_store_close(struct store *base) {
         lmdb_env_discard_copy(s->path);
     }
     holes_release(&s->holes);
+    free(s->ahead.noted);
     if (s->limited) {
         lmdb_env_mark_clean(s->path, s->rested || !atomic_load(&s->checking));
     }
@@ -231,9 +232,19 @@ static bool lmdb_store_checking(const struct store *base) {
     return atomic_load(&((const struct lmdb_store *)base)->checking);
 }
 
+static void warm_rest(struct lmdb_store *s, unsigned parts) {
+    if (s->warmer) {
+        warm_file(s->warmer, s->path, parts, &s->warmed_bytes);
+    }
+}
+
+/* The short check after a clean close reads nothing in advance, so that the work that waits for it can begin. */
 static int lmdb_store_check_slice(struct store *base) {
     struct lmdb_store *s = (struct lmdb_store *)base;
-    int rc = lmdb_env_check_slice(s->env, &s->checked);
+    if (!s->rested) {
+        warm_rest(s, WARM_WHOLE);
+    }
+    int rc = check_ahead_slice(&s->ahead, s->rested ? NULL : s->warmer, &s->checked);
     if (rc == ERR_CORRUPT) {
         lmdb_env_suspect(s->path);
     }
@@ -245,6 +256,7 @@ static int lmdb_store_check_slice(struct store *base) {
     }
     if (s->checked.done || s->slices == RESTED_SLICES) {
         atomic_store(&s->checking, false);
+        warm_rest(s, WARM_SOME);
     }
     return 0;
 }
@@ -618,11 +630,18 @@ static int open_shared(const struct store_options *options, bool may_span, struc
     }
     const struct lmdb_env_options env = env_options(options);
     TRY(check_file_limit(options, report));
+    uint64_t warmed_bytes = 0;
+    if (options->warmer) {
+        warm_file(options->warmer, options->path, WARM_WHOLE, &warmed_bytes);
+    }
     /* Only the tree is read through the map, and its pages lie far apart. Scans use leaf_prefetch(). */
     TRY(open_store(&env, MDB_NORDAHEAD, may_span, report, ret_store));
     struct lmdb_store *s = (struct lmdb_store *)*ret_store;
     s->bulk = options->bulk;
     s->evicted_bytes = lmdb_file_bytes(s);
+    s->warmer = options->warmer;
+    s->warmed_bytes = warmed_bytes;
+    s->ahead = (struct check_ahead){.read = {.env = s->env, .base = s->map}, .page_size = s->page_size};
     keep_headroom(s, options);
     return 0;
 }

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 
 #include "node/store/format.h"
+#include "node/store/tables/check_ahead_internal.h"
 #include "node/store/tables/headroom_internal.h"
 #include "node/store/tables/heap_internal.h"
 #include "node/store/tables/holes_internal.h"
@@ -35,6 +36,9 @@ struct lmdb_store {
     atomic_bool is_provisional; /* `env` is an incomplete copy that has not replaced the file yet */
     atomic_bool checking, suspected;
     struct pages_position checked; /* by store_check_slice() */
+    struct check_ahead ahead;
+    struct warmer *warmer; /* may be NULL */
+    uint64_t warmed_bytes;
     unsigned slices;
     bool bulk;
     bool may_span; /* the caller knows STORE_FORMAT_SPAN */

@@ -41,10 +41,14 @@ static void limit_cores(struct sys_resources *r, long long quota_us, long long p
     }
 }
 
-static void limit_memory(struct sys_resources *r, long long bytes) {
-    if (bytes > 0) {
-        r->memory_bytes = MIN(r->memory_bytes, (uint64_t)bytes);
+static void limit_memory(struct sys_resources *r, const char *cgroup, const char *limit_name, const char *usage_name) {
+    const long long bytes = read_setting(cgroup, limit_name, 0);
+    if (bytes <= 0) {
+        return;
     }
+    const long long used_bytes = read_setting(cgroup, usage_name, 0);
+    r->memory_bytes = MIN(r->memory_bytes, (uint64_t)bytes);
+    r->unused_bytes = MIN(r->unused_bytes, (uint64_t)(bytes - MIN(used_bytes, bytes)));
 }
 
 static void limit_threads(struct sys_resources *r, long long threads) {
@@ -57,13 +61,13 @@ static void limit_threads(struct sys_resources *r, long long threads) {
 
 static void apply_cgroup(struct sys_resources *r, const char *cgroup) {
     limit_cores(r, read_setting(cgroup, "cpu.max", 0), read_setting(cgroup, "cpu.max", 1));
-    limit_memory(r, read_setting(cgroup, "memory.max", 0));
-    limit_memory(r, read_setting(cgroup, "memory.high", 0));
+    limit_memory(r, cgroup, "memory.max", "memory.current");
+    limit_memory(r, cgroup, "memory.high", "memory.current");
     limit_threads(r, read_setting(cgroup, "pids.max", 0));
 
     /* Version 1 has other names. */
     limit_cores(r, read_setting(cgroup, "cpu.cfs_quota_us", 0), read_setting(cgroup, "cpu.cfs_period_us", 0));
-    limit_memory(r, read_setting(cgroup, "memory.limit_in_bytes", 0));
+    limit_memory(r, cgroup, "memory.limit_in_bytes", "memory.usage_in_bytes");
 }
 
 /* A line is "id:controllers:path". A container may list a path of the host while its own cgroup is mounted at the top,
@@ -117,9 +121,11 @@ static unsigned count_cores(void) {
 }
 
 struct sys_resources sys_resources(void) {
+    const uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
     struct sys_resources r = {.cores = count_cores(),
-                              .memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE),
-                              .threads = UINT_MAX};
+                              .memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * page_bytes,
+                              .threads = UINT_MAX,
+                              .unused_bytes = (uint64_t)sysconf(_SC_AVPHYS_PAGES) * page_bytes};
     apply_rlimits(&r);
     sys_resources_apply_cgroups(&r, "/proc/self/cgroup", "/sys/fs/cgroup");
     return r;

@@ -33,7 +33,7 @@ static void put(const char *path, const char *text) {
 }
 
 static void expect(unsigned cores, uint64_t memory_bytes) {
-    struct sys_resources r = {CORES, MEMORY, THREADS};
+    struct sys_resources r = {CORES, MEMORY, THREADS, MEMORY};
     sys_resources_apply_cgroups(&r, "list", "root");
     assert_int_equal(r.cores, cores);
     assert_int_equal(r.memory_bytes, memory_bytes);
@@ -50,6 +50,24 @@ TEST(the_lowest_limit_of_all_ancestors_counts, set_up, tear_down) {
     put("root/slice/unit/cpu.max", "1000 100000\n");
     put("root/slice/unit/memory.high", "4000\n");
     expect(1, 4000);
+}
+
+static uint64_t unused_bytes(void) {
+    struct sys_resources r = {CORES, MEMORY, THREADS, MEMORY};
+    sys_resources_apply_cgroups(&r, "list", "root");
+    return r.unused_bytes;
+}
+
+TEST(the_fullest_ancestor_decides_the_unused_memory, set_up, tear_down) {
+    put("list", "0::/slice/unit\n");
+    put("root/slice/unit/memory.max", "4000\n");
+    put("root/slice/unit/memory.current", "1000\n");
+    assert_int_equal(unused_bytes(), 3000);
+    put("root/slice/memory.high", "9000\n");
+    put("root/slice/memory.current", "8500\n");
+    assert_int_equal(unused_bytes(), 500);
+    put("root/slice/memory.current", "9500\n");
+    assert_int_equal(unused_bytes(), 0);
 }
 
 TEST(a_container_of_version_1_has_its_limits_at_the_top, set_up, tear_down) {

@@ -826,9 +826,10 @@ static int check_in_slices(struct world *w, bool writes, unsigned *ret_slices) {
         memcpy(&txns[0], w->whole + TXN_AT, sizeof(*txns));
         memcpy(&txns[1], w->whole + PAGE + TXN_AT, sizeof(*txns));
         struct pages_view snapshot = {txns[txns[1] < txns[0]], PAGE};
-        assert_int_equal(pages_check_slice(w->file, &snapshot, 1, &at), ERR_BUSY);
+        assert_int_equal(pages_check_slice(w->file, &snapshot, &(const struct pages_options){.timeout_ns = 1}, &at),
+                         ERR_BUSY);
         snapshot.txn++;
-        rc = pages_check_slice(w->file, &snapshot, 1, &at);
+        rc = pages_check_slice(w->file, &snapshot, &(const struct pages_options){.timeout_ns = 1}, &at);
         if (writes) {
             struct txn *t = begin(w->store, true);
             assert_int_equal(txn_del(t, TABLE_CLIENTS, key_of(TABLES, *ret_slices * 997 % MANY_ROWS, key)), 0);
