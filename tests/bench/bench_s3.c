@@ -5,7 +5,7 @@
  *     bench_s3 PORT create BUCKET
  *     bench_s3 PORT put BUCKET CLIENTS SECONDS COUNT SIZE    objects with distinct content, in 1,000 folders
  *     bench_s3 PORT get BUCKET CLIENTS SECONDS COUNT SIZE    the first COUNT of those, in rounds
- *     bench_s3 PORT scatter BUCKET CLIENTS COUNT SIZE        new objects, whose names are random like digests
+ *     bench_s3 PORT scatter BUCKET CLIENTS SECONDS COUNT SIZE    new objects, whose names are random like digests
  *     bench_s3 PORT thin BUCKET CLIENTS COUNT                removes every fourth of the first COUNT
  *     bench_s3 PORT churn BUCKET CLIENTS COUNT TURNS         COUNT objects of mixed sizes, replaced TURNS times over
  *     bench_s3 PORT list BUCKET QUERY COUNT                  the query is in canonical form
@@ -518,10 +518,11 @@ static void run_mode(struct load *l, const char *mode, int count, char **args) {
         } else {
             run_clients(l, number(args[0], 1, CLIENTS_MAX));
         }
-    } else if (strcmp(mode, "scatter") == 0 && count == 3) {
+    } else if (strcmp(mode, "scatter") == 0 && count == 4) {
         l->step = put_scattered;
-        l->requests_max = number(args[1], 1, INT32_MAX);
-        l->size = number(args[2], 0, INT32_MAX / 2);
+        l->until_us = now_us() + number(args[1], 1, INT32_MAX) * 1000000;
+        l->requests_max = number(args[2], 1, INT32_MAX);
+        l->size = number(args[3], 0, INT32_MAX / 2);
         run_clients(l, number(args[0], 1, CLIENTS_MAX));
     } else if (strcmp(mode, "thin") == 0 && count == 2) {
         l->step = remove_object;

@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import dataclasses
+import mmap
 import os
 import time
 from collections.abc import Iterator
@@ -13,6 +14,7 @@ SETTLE_STEP_S = 0.2
 SETTLE_MAX_S = 60
 SYS_PROCESS_MADVISE = 440  # on every architecture
 MADV_PAGEOUT = 21
+MAP_LOCKED = 0x2000
 ADVICE_STEP = 1 << 30
 READ_STEP = 1 << 20
 
@@ -105,6 +107,13 @@ def warm(folder: Path) -> None:
     for fd in open_files(folder):
         while os.readv(fd, [buffer]):
             pass
+
+
+def pin(stack: contextlib.ExitStack, folder: Path) -> None:
+    """Reads the files into the page cache, and keeps them there even if the kernel reclaims idle pages."""
+    for fd in open_files(folder):
+        if os.fstat(fd).st_size > 0:
+            stack.enter_context(mmap.mmap(fd, 0, mmap.MAP_SHARED | MAP_LOCKED, mmap.PROT_READ))
 
 
 def unmap_pages(pid: int, folder: Path) -> None:

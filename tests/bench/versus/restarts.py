@@ -27,8 +27,9 @@ def prepare(system: System, data_set: DataSet, image: Path) -> None:
         hardware.create_image(system.hardware, partial, system.data / "1")
         system.start()
         system.create_bucket("scattered")
-        if failed := system.scatter(data_set.count, data_set.size, in_bulk=True)["failed"]:
-            raise Failure(f"{failed} puts of the data set failed")
+        result = system.scatter(data_set.count, data_set.size, in_bulk=True)
+        if result["requests"] - result["failed"] != data_set.count:
+            raise Failure(f"the data set is incomplete: {result}")
         meter.settle(system.pids)
         system.halt(signal.SIGTERM)
     finally:
@@ -49,7 +50,7 @@ def reset_cache(system: System) -> None:
     with system.disks[0].instant():
         system.disks[0].remount()
         if system.restarts_warm:
-            meter.warm(system.data)
+            meter.pin(system.hardware, system.data)
 
 
 def is_checking(system: Shoal) -> bool:
@@ -90,13 +91,13 @@ def new_replica(system: System, plan: Plan) -> Rows:
 
 
 def small_puts(system: System, plan: Plan) -> Rows:
-    """The busy time includes the work that follows the responses."""
+    """The puts end after SCATTER_S at the latest. The busy time includes the work that follows the responses."""
     run_and_halt(system, signal.SIGTERM)
     yield "Start, s", timed(system.resume)
     before = system.disks[0].counts()
     result = system.scatter(PUTS, VALUE_SIZE)
     after = disks.settled_counts(system)[0]
-    yield "Puts for a busy second", (PUTS - result["failed"]) / (after["busy_s"] - before["busy_s"])
+    yield "Puts for a busy second", (result["requests"] - result["failed"]) / (after["busy_s"] - before["busy_s"])
     yield "Puts/s", result["per_second"]
     yield "p99 in ms", result["p99_ms"]
     yield "Failed puts", result["failed"]

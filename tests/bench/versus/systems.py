@@ -24,6 +24,7 @@ S3_URL = f"http://127.0.0.1:{S3_PORT}"
 NODE_PORT, LINK_PORT = 7440, 7441
 ALIAS = "192.0.2.1"  # of the loopback interface; in a container, MinIO refuses peers at 127.0.0.1
 START_LIMIT_S = 120
+SCATTER_S, BULK_S = 20, 3600
 NODES = (1, 2, 3)
 
 
@@ -175,8 +176,9 @@ class System:
         self.s3("put", bucket, 1, 1, 1, 4096)
 
     def scatter(self, count: int, size: int, in_bulk: bool = False) -> Any:
-        """Puts new objects with random names. Returns `failed`, `per_second` and `p99_ms`."""
-        return self.s3("scatter", "scattered", 256 if in_bulk else 64, count, size)
+        """Puts new objects with random names. Returns `requests`, `failed`, `per_second` and `p99_ms`."""
+        clients, limit_s = (256, BULK_S) if in_bulk else (64, SCATTER_S)
+        return self.s3("scatter", "scattered", clients, limit_s, count, size)
 
     def start(self) -> None:
         raise NotImplementedError
@@ -582,8 +584,9 @@ class Etcd(System):
         """Keys need none."""
 
     def scatter(self, count: int, size: int, in_bulk: bool = False) -> Any:
-        flags = f"-keys={count}", f"-size={size}", "-duration=1h", *(("-batch=128", "-clients=4") if in_bulk else ())
-        return json.loads(self.run(self.build / "etcd_bench", *flags, "scatter", *self.serve_etcd()))
+        flags = f"-keys={count}", f"-size={size}", f"-duration={BULK_S}s"
+        batches = ("-batch=128", "-clients=4") if in_bulk else ()
+        return json.loads(self.run(self.build / "etcd_bench", *flags, *batches, "scatter", *self.serve_etcd()))
 
     def bench(self, workload: str, **options: int) -> Any:
         def drive(way: tuple[int, bool], **changes: int) -> Any:

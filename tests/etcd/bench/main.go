@@ -108,7 +108,7 @@ func scatter(ctx context.Context, all []*clientv3.Client) {
 	}
 	group.Wait()
 	rate := float64(*keys) / time.Since(start).Seconds()
-	fmt.Printf(`{"failed":%d,"per_second":%.2f,"p99_ms":%.2f}`+"\n", failed.Load(), rate, percentile(latencies, 99))
+	fmt.Printf(`{"requests":%d,"failed":%d,"per_second":%.2f,"p99_ms":%.2f}`+"\n", *keys, failed.Load(), rate, percentile(latencies, 99))
 }
 
 func leader(ctx context.Context, all []*clientv3.Client) int {
