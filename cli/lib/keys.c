@@ -63,6 +63,7 @@ static struct shoal_op *read_keys(struct shoal *s, const char *space, const char
         .space = space,
         .keys = changed_keys(key, &given),
         .revision = given.revision,
+        .stale = given.local,
         .options = {.previous = given.previous, .wait_ms = (uint32_t)given.wait_ms}};
     return lib_started(op, client_changes(s->core, NULL, &params));
 }

@@ -49,6 +49,8 @@ struct shoal_read_options {
     bool count;              /* list: count all keys, regardless of `limit`, and return none */
     bool previous;           /* changes: also return each key's state before the change */
     uint8_t padding_2[6];
+    bool local; /* changes: the node's own replica may respond, which saves the round trips to the leader */
+    uint8_t padding_3[7];
 };
 /* shoal_key_next returns the key, or the keys that start with `key`, in order and as of one revision. The error is
  * SHOAL_ERR_NOT_FOUND if the space does not exist, or if shoal_kv_get finds no key. */
@@ -62,6 +64,8 @@ int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret
  * be 0, or above the space's; below `oldest_revision`, the error is SHOAL_ERR_STALE. The keys are selected as for
  * shoal_watch, and the read is linearizable. Any new revision of the space ends a wait, also one without a matching
  * change. A missing space is SHOAL_ERR_NOT_FOUND, but a wait from revision 0 first waits for its creation.
+ * With `local`, a page that ends above `revision` may be behind the space, and so may its summary. Any other result is
+ * still linearizable. A node before release 0.9.0 ignores the option.
  * A node runs 32 pages at a time for one handle, so that many waits delay its other reads. */
 struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char *key,
                                   const struct shoal_read_options *o);

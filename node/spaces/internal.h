@@ -12,6 +12,7 @@
 #include "node/spaces/spaces.h"
 
 #define SPACES_TIMEOUT_MS 20000 /* Timeout of one command or query. */
+#define SPACES_ORIGIN 1         /* A revision older than any space. */
 
 struct spaces {
     struct spaces_params params;
@@ -41,6 +42,8 @@ void space_watches_release(struct spaces *s);
 
 /* held.c */
 void space_hold_or_reply(struct spaces *s, const struct groups_response *response);
+/* Returns false if only the leader can serve this query for changes. */
+bool space_hold_locally(struct spaces *s, uint32_t group, const struct query *query, groups_cb *cb, void *ctx);
 void space_held_changed(struct spaces *s, const struct digest *space);
 void space_held_redirect(struct spaces *s, uint32_t group); /* This node no longer leads the group. */
 void space_held_release(struct spaces *s);

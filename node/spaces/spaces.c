@@ -261,7 +261,11 @@ void spaces_read(struct spaces *s, const struct query *query, enum spaces_age ag
     struct digest id;
     uint32_t group = spaces_group(s, query->u.space.name, &id);
     call->cb = cb;
-    if (age == SPACES_STALE && spaces_here(s, group)) {
+    const bool reads_changes = query->kind == QUERY_CHANGES_PAGE;
+    if (age == SPACES_STALE && reads_changes && space_hold_locally(s, group, query, read_responded, call)) {
+        return;
+    }
+    if (age == SPACES_STALE && !reads_changes && spaces_here(s, group)) {
         call->age_ms = groups_state_age_ms(s->params.groups, group);
         query_encode(query, &call->steps);
         groups_query_local(s->params.groups, group, query, local_read_responded, call);

@@ -57,7 +57,7 @@ void spaces_forget(struct space_call *c);
 /* The consistency of a read. */
 enum spaces_age {
     SPACES_NOW,  /* Linearizable. */
-    SPACES_STALE /* From the local replica. Without one, the read is linearizable. */
+    SPACES_STALE /* From the local replica. Without one, or if it has no later changes, the read is linearizable. */
 };
 /* Runs a query whose response is a struct space_response. */
 void spaces_read(struct spaces *s, const struct query *query, enum spaces_age age, spaces_cb *cb, void *ctx);

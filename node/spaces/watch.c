@@ -18,7 +18,6 @@
 #define WATCH_FIRST_MS 250  /* Time until the first progress report. */
 #define WATCH_RETRY_MS 1000
 #define WATCH_RESPONSE_MS 3000 /* Timeout after which a watch reports the leader as unreachable. */
-#define WATCH_ORIGIN 1         /* A revision older than any space. */
 #define WATCH_NEVER UINT64_MAX
 
 enum watch_state { WATCH_LISTING, WATCH_FOLLOWING };
@@ -167,11 +166,11 @@ static bool is_other_space(const struct space_watch *w, const struct space_respo
     if (w->incarnation != 0) {
         return response->incarnation != w->incarnation;
     }
-    return w->revision > WATCH_ORIGIN && w->revision + 1 < response->incarnation;
+    return w->revision > SPACES_ORIGIN && w->revision + 1 < response->incarnation;
 }
 
 static void changes_received(struct space_watch *w, const struct space_response *response, struct rows_reader *rows) {
-    bool ahead = w->revision > WATCH_ORIGIN && w->revision > response->revision;
+    bool ahead = w->revision > SPACES_ORIGIN && w->revision > response->revision;
     if (response->status == ERR_STALE || ahead || is_other_space(w, response)) {
         /* The local replica may only be lagging, so the watch restarts only if the leader responds the same way. */
         if (w->by_leader) {
@@ -246,7 +245,7 @@ static void send_request(struct space_watch *w) {
 
     /* A watch that knows no revision of the space must use the leader: a lagging replica might still have a removed
      * incarnation. */
-    w->by_leader = w->state == WATCH_LISTING || w->needs_leader || w->revision <= WATCH_ORIGIN ||
+    w->by_leader = w->state == WATCH_LISTING || w->needs_leader || w->revision <= SPACES_ORIGIN ||
                    !spaces_here(s, w->watched->group);
     w->needs_leader = false;
     if (w->by_leader) {
@@ -290,7 +289,7 @@ static bool send_matching_rows(struct space_watch *w, const struct space_respons
 static bool offer_page(struct space_watch *w, const struct space_response *page, const struct rows_reader *rows) {
     bool must_wait = w->held && page->revision > w->revision;
     bool idle = w->busy == 1 && !must_wait && !w->ended && w->state == WATCH_FOLLOWING;
-    bool same_space = page->incarnation == w->incarnation && (page->status == 0 || w->revision <= WATCH_ORIGIN);
+    bool same_space = page->incarnation == w->incarnation && (page->status == 0 || w->revision <= SPACES_ORIGIN);
     bool behind = w->revision < page->since && w->revision < page->revision;
     if (!idle) {
         return false;

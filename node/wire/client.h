@@ -204,7 +204,7 @@
     X(CHANGED_REPLY, NOTHING, "lost: list everything again", FIELDS(changed_reply))                                    \
     X(SPACE_PAGE, NOTHING, "also answers KEYS, from socket protocol 6 and protocol 11 on; continue after its cursor",  \
       FIELDS(space_page), ROWS(space_row, SPACE_ROWS_MAX))                                                             \
-    X(SPACE_CHANGES, SPACE_PAGE, "one page of the changes after a revision", FIELDS(space_changes), .later = 1)        \
+    X(SPACE_CHANGES, SPACE_PAGE, "one page of the changes after a revision", FIELDS(space_changes), .later = 2)        \
     X(LEASE, SPACE_PAGE, "the time that a lease has left; counts: without its keys", FIELDS(lease))                    \
     X(SPACE_STAT, SPACES_REPLY, "one space, read from the leader", FIELDS(space_stat))                                 \
     X(SPACE_COMPACT, RESULT, "drops the changes up to a revision", FIELDS(space_compact))                              \
@@ -508,7 +508,7 @@ struct client_message {
             uint64_t revision;       /* KEYS: read at this revision, 0: now; WATCH: start after it, 0: list first */
             uint64_t incarnation;    /* WATCH: the space incarnation of `revision`; 0: any */
             uint32_t limit;          /* KEYS */
-            bool stale;              /* KEYS: read the node's local state, which may be stale */
+            bool stale;              /* KEYS, SPACE_CHANGES: the node's own replica may respond */
             struct space_options options; /* KEYS, SPACE_CHANGES, LEASE */
             uint64_t lease;               /* RENEW, LEASE */
             uint64_t bytes_max;           /* SPACE_SET, as are the next three; see struct space_set */

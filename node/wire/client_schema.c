@@ -246,10 +246,12 @@ static const struct field keys_fields[] = {F_TEXT(message, u.space.name, SPACE_N
                                            F_UINT(message, u.space.limit),
                                            F_BOOL(message, u.space.stale),
                                            F_STRUCT(message, u.space.options, space_options_schema)};
-static const struct field space_changes_fields[] = {
-    F_TEXT(message, u.space.name, SPACE_NAME_MAX), F_PART(message, u.space.keys, space_keys_schema),
-    F_UINT(message, u.space.revision), F_STRUCT(message, u.space.options, space_options_schema),
-    F_UINT(message, u.space.position)};
+static const struct field space_changes_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
+                                                    F_PART(message, u.space.keys, space_keys_schema),
+                                                    F_UINT(message, u.space.revision),
+                                                    F_STRUCT(message, u.space.options, space_options_schema),
+                                                    F_UINT(message, u.space.position),
+                                                    F_BOOL(message, u.space.stale)};
 static const struct field lease_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
                                             F_UINT(message, u.space.lease), F_BOOL(message, u.space.options.counts)};
 static const struct field space_stat_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX)};

@@ -12,10 +12,11 @@
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
 #define SOCKET_PROTOCOL_BASE 1
-#define SOCKET_PROTOCOL_CHUNKS 4     /* the client may verify chunks in place of the node (multiplex.h) */
-#define SOCKET_PROTOCOL_PLAIN_ONLY 5 /* a request may exclude encrypted buckets (multiplex.h) */
-#define SOCKET_PROTOCOL_KINDS 6      /* a request states the version of its client (multiplex.h) */
-#define SOCKET_PROTOCOL_NEWEST 6
+#define SOCKET_PROTOCOL_CHUNKS 4        /* the client may verify chunks in place of the node (multiplex.h) */
+#define SOCKET_PROTOCOL_PLAIN_ONLY 5    /* a request may exclude encrypted buckets (multiplex.h) */
+#define SOCKET_PROTOCOL_KINDS 6         /* a request states the version of its client (multiplex.h) */
+#define SOCKET_PROTOCOL_LOCAL_CHANGES 7 /* SPACE_CHANGES may have `stale` (client.h) */
+#define SOCKET_PROTOCOL_NEWEST 7
 
 /* X(id, first protocol version, name in error messages). A feature stays off until the swarm's active version reaches
  * its row (I16). */

@@ -7,6 +7,7 @@
 #include "node/service/service.h"
 #include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/rot.h"
 
 #define SPACE "drill/watched"
 #define PROGRESS_MS 6000 /* An idle watch reports its revision within this time. */
@@ -16,6 +17,8 @@
 #define SETTLED_MS 15000 /* The leaders move to their preferred nodes within this time. */
 #define PUSH_MS 60       /* On a LAN, a change reaches a waiting client this soon after its writer. */
 #define FAILOVER_MS 800  /* The same, counted from the death of the leader. */
+#define DETOUR_MS 300    /* The same, if the local replica does not get the change. */
+#define HANG_MS 900      /* Shorter than the time after which a disk counts as stalled. */
 #define IDLE_MS 30000
 #define IDLE_MESSAGES 100 /* Of the leader in that time. Polling needs 240. */
 
@@ -188,13 +191,23 @@ void scenario_watch_pages(struct script *s) {
     fixture_end(w.d);
 }
 
-static const struct space_exchange *send_wait(const struct watching *w, uint64_t revision) {
+static const struct space_exchange *send_wait_to(const struct watching *w, uint32_t node, uint64_t revision,
+                                                 bool stale) {
     const struct client_message m = {.kind = CLIENT_SPACE_CHANGES,
                                      .u.space = {.name = space_test_text(SPACE),
                                                  .keys.span = SPACE_PREFIX,
                                                  .revision = revision,
+                                                 .stale = stale,
                                                  .options.wait_ms = SPACE_WAIT_MS_MAX}};
-    return space_send_message(w->d, w->outsider, &m);
+    return space_send_message(w->d, node, &m);
+}
+
+static const struct space_exchange *send_wait(const struct watching *w, uint64_t revision) {
+    return send_wait_to(w, w->outsider, revision, false);
+}
+
+static const struct space_exchange *send_local_wait(const struct watching *w, uint64_t revision) {
+    return send_wait_to(w, w->follower, revision, true);
 }
 
 static void expect_pushed(const struct watching *w, const struct space_exchange *q, uint64_t revision,
@@ -261,6 +274,70 @@ void scenario_watch_failover(struct script *s) {
     fixture_run_for(w.d, FAILOVER_MS);
     expect_pushed(&w, watch, write->response.revision, "a watch of a killed leader");
     expect_pushed(&w, wait, write->response.revision, "a wait at a killed leader");
+    fixture_end(w.d);
+}
+
+/* The follower is isolated, so only its own replica can respond. */
+void scenario_watch_local(struct script *s) {
+    const struct watching w = begin_with(s, (struct fixture_options){.near = true});
+    const uint64_t first = put(&w, "a", "1"), second = put(&w, "a", "2");
+    fixture_run_for(w.d, PUSH_MS);
+    fixture_isolate(w.d, w.follower, true);
+    const uint64_t third = put(&w, "a", "3");
+    const struct space_exchange *local = send_local_wait(&w, first),
+                                *exact = send_wait_to(&w, w.follower, first, false);
+    const struct space_exchange *silent = send_local_wait(&w, second), *from_origin = send_local_wait(&w, 1);
+    fixture_run_for(w.d, CUT_OFF_MS);
+    expect_pushed(&w, local, second, "a wait at an isolated replica");
+    script_expect(s, exact->responses == 0, "a replica responds to a linearizable read");
+    script_expect(s, silent->responses == 0, "a replica vouches for the absence of changes");
+    script_expect(s, from_origin->responses == 0, "a replica vouches for the incarnation");
+    fixture_isolate(w.d, w.follower, false);
+    script_expect(s, space_exchange_revision(exact) == third, "a linearizable read misses a change");
+    script_expect(s, space_exchange_revision(silent) == third, "a wait misses a change");
+
+    /* This change comes within the replica's head start. */
+    fixture_run_for(w.d, IDLE_MS);
+    const struct space_exchange *wait = send_local_wait(&w, third);
+    const uint64_t fourth = put(&w, "a", "4");
+    fixture_run_for(w.d, PUSH_MS);
+    expect_pushed(&w, wait, fourth, "a wait at a follower");
+    fixture_end(w.d);
+}
+
+/* Returns the revision of the change. */
+static uint64_t expect_detour(const struct watching *w, const struct space_exchange *wait, const char *who) {
+    const uint64_t revision = put(w, "a", "1");
+    fixture_run_for(w->d, DETOUR_MS);
+    expect_pushed(w, wait, revision, who);
+    return revision;
+}
+
+/* Each fault keeps the change from the follower's replica. */
+void scenario_watch_local_faults(struct script *s) {
+    const struct watching w = begin_with(s, (struct fixture_options){.near = true});
+    const uint32_t group = space_test_group(w.d, SPACE);
+    uint64_t revision = put(&w, "a", "1");
+    fixture_run_for(w.d, PUSH_MS);
+    fixture_hang_one(w.d, w.follower, DISK_LOG, HANG_MS);
+    revision = expect_detour(&w, send_local_wait(&w, revision), "a wait at a lagging replica");
+    const struct space_exchange *wait = send_local_wait(&w, revision);
+    revision = put(&w, "a", "1");
+    fixture_run_for(w.d, PUSH_MS);
+    expect_pushed(&w, wait, revision, "a wait that is ahead of its replica");
+
+    fixture_run_for(w.d, IDLE_MS);
+    script_require(s, !s->failed && rot_first(&w.d->stage.swarm, w.follower, TABLE_SPACES, group), "a row rots");
+    revision = expect_detour(&w, send_local_wait(&w, revision), "a wait at a corrupt replica");
+
+    fixture_run_for(w.d, IDLE_MS);
+    script_require(s, fixture_member(w.d, w.leader, CLIENT_DRAIN, w.follower, false) == 0, "a drain begins");
+    for (uint32_t round = 0; fixture_info(w.d, w.follower, group).here && !s->failed; round++) {
+        script_require(s, round < 100, "the replica is removed");
+        wait = send_local_wait(&w, revision);
+        fixture_run_for(w.d, DETOUR_MS);
+        revision = expect_detour(&w, wait, "a wait at a replica that is being removed");
+    }
     fixture_end(w.d);
 }
 

@@ -274,6 +274,8 @@
     X(watch_pages, "watch-pages", "changes of several pages, and a listing that must restart")                         \
     X(watch_pushed, "watch-pushed", "a node without a replica gets each change at once, and is quiet otherwise")       \
     X(watch_failover, "watch-failover", "watches and waits follow a leader that is killed or deposed")                 \
+    X(watch_local, "watch-local", "a replica responds with the changes that it has, and vouches for nothing else")     \
+    X(watch_local_faults, "watch-local-faults", "waits at a replica that lags, is corrupt, or is removed")             \
     X(watch_crowd, "watch-crowd", "a renewal while watches take all the request slots that they may")                  \
     X(intent_locks, "intent-locks", "plain operations wait for a transaction's locks on absent keys and ranges")       \
     X(intent_wound_wait, "intent-wound-wait", "a transaction conflicts with an older one, and with a younger one")     \

@@ -275,11 +275,8 @@ static void draw_read(struct task *t, struct history_read *read) {
         params->options.value_size_max = (uint32_t)prng_below(prng, 4);
     }
     params->options.counts = read->kind == READ_COUNT;
-    if (read->kind == READ_KEYS || read->kind == READ_COUNT) {
+    if (read->kind != READ_LEASE) {
         params->stale = prng_chance(prng, PRNG_MILLION / 3);
-    }
-    if (params->stale) { /* It may show any earlier state, but must show that one exactly. */
-        read->known_revision = read->known_trimmed = 0;
     }
     if (read->kind == READ_CHANGES) {
         params->options.previous = prng_chance(prng, PRNG_MILLION / 2);
@@ -332,7 +329,15 @@ static int expected_status(const struct history_read *read) {
 /* A replica that is behind may lack the space. After a failover, it may also lack the revision of the first page. */
 static bool was_refused_by_replica(const struct history_read *read) {
     const int status = read->summary.status;
-    return read->params.stale && (status == ERR_NOT_FOUND || (status == ERR_INVALID && read->rows.size > 0));
+    return read->params.stale && read->kind != READ_CHANGES &&
+           (status == ERR_NOT_FOUND || (status == ERR_INVALID && read->rows.size > 0));
+}
+
+/* Such a read may show any earlier state, but must show that one exactly. A replica responds only with later changes.
+ */
+static bool may_be_behind(const struct history_read *read) {
+    const bool has_changes = read->summary.status == 0 && read->summary.summary.latest > read->params.revision;
+    return read->params.stale && (read->kind != READ_CHANGES || has_changes);
 }
 
 /* Returns what is wrong with the summary of a read that has just ended, or NULL. */
@@ -342,10 +347,10 @@ static const char *summary_fault(const struct task *t, const struct history_read
     if (was_refused_by_replica(read)) {
         return NULL;
     }
-    if (summary->latest < read->known_revision) {
+    if (summary->latest < read->known_revision && !may_be_behind(read)) {
         return "it missed an acknowledged revision";
     }
-    if (summary->trimmed < read->known_trimmed) {
+    if (summary->trimmed < read->known_trimmed && !may_be_behind(read)) {
         return "the oldest revision has fallen";
     }
     if (!all->has_limits && summary->trimmed > MAX(all->compaction, all->keeper.compaction)) {

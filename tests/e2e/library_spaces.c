@@ -134,6 +134,9 @@ static void check_changes(struct shoal *s) {
     (void)put_text(s, "log", "other", "");
     EXPECT(!summary_of(op, 0, SHOAL_DONE).more);
 
+    EXPECT(summary_of(shoal_kv_changes(s, "log", "k", READ(.revision = first, .local = true)), 1, SHOAL_DONE).revision >
+           first);
+
     EXPECT(shoal_finish(shoal_space_compact(s, "log", second)) == 0);
     EXPECT(shoal_finish(shoal_space_compact(s, "log", second)) == SHOAL_ERR_STALE);
     EXPECT(shoal_finish(shoal_space_compact(s, "log", UINT64_MAX)) == SHOAL_ERR_INVALID);

@@ -8,6 +8,7 @@
 #define READERS_MAX 8 /* for cursors that are not current */
 #define WAIT_MS 4000
 #define RETRY_MS 100
+#define REPLICA_LAG_MS_MAX 100
 #define PAGE_BYTES_MAX ((size_t)2 << 20) /* A page ends with the revision whose large values exceed this. */
 #define SHARED_LANES_MAX 128 /* All current watchers wait for the shared reader, so it reads those values at once. */
 
@@ -30,6 +31,7 @@ struct etcd_feed {
     struct etcd_gateway *gateway;
     const struct etcd_feed_handlers *handlers;
     uint64_t revision;
+    uint64_t goal, goal_ms; /* a revision that the gateway knew at that time */
     struct etcd_cursors current, queued;
     size_t current_count;
     size_t previous_count; /* of the current cursors that want previous values */
@@ -338,15 +340,28 @@ static struct etcd_cursor *take_queued(struct etcd_feed *feed) {
     return NULL;
 }
 
+/* A replica that lags steadily always has some changes, so the node would never turn to the leader. The gateway learns
+ * the space's revision from all its other requests, and at least from each probe. */
+static bool replica_keeps_up(struct etcd_feed *feed) {
+    const uint64_t now_ms = uv_now(&feed->gateway->loop);
+    if (feed->revision >= feed->goal) {
+        feed->goal = feed->gateway->revision;
+        feed->goal_ms = now_ms;
+    }
+    return now_ms - feed->goal_ms <= REPLICA_LAG_MS_MAX;
+}
+
 static void start_readers(struct etcd_feed *feed) {
     if (uv_is_active((uv_handle_t *)&feed->pause)) {
         return;
     }
     if (feed->current_count > 0 && !feed->shared.is_busy) {
+        const bool is_local = replica_keeps_up(feed);
         feed->shared.task.lanes_max = SHARED_LANES_MAX;
         start_reader(&feed->shared, (struct etcd_read){.span = {"\1", ETCD_HIDDEN},
                                                        .revision = feed->revision,
                                                        .wait_ms = WAIT_MS,
+                                                       .local = is_local,
                                                        .previous = feed->previous_count > 0});
     }
     for (struct feed_reader *reader = feed->readers; reader < feed->readers + READERS_MAX; reader++) {

@@ -188,6 +188,7 @@ static struct shoal_op *start(const struct etcd_gateway *gateway, const struct e
     if (read->kind == ETCD_READ_CHANGES) {
         options.wait_ms = read->wait_ms;
         options.previous = read->previous;
+        options.local = read->local;
         return shoal_kv_changes(gateway->shoal, gateway->space, key, &options);
     }
     if (read->kind == ETCD_READ_KEYS) {

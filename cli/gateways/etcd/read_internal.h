@@ -36,7 +36,7 @@ struct etcd_read {
     struct etcd_span span; /* an empty one reads only the summary */
     uint64_t revision;     /* 0: the current one */
     uint64_t limit, wait_ms;
-    bool previous, stale; /* as in struct shoal_read_options */
+    bool previous, stale, local; /* as in struct shoal_read_options */
     /* Unless it is 0, the node's own replica serves the read if it has reached this revision. Only for one key. */
     uint64_t least_revision;
     bool is_requested; /* A client has named the revision, which must therefore be neither compacted nor future. */

@@ -396,6 +396,21 @@ static bool is_plain_only(const struct client_call *call) {
     return !reads_ciphertext;
 }
 
+static void set_request(struct client_call *call, const struct client_message *request);
+
+/* An older node would refuse `stale`, and its linearizable page serves as well. Returns false if the call has failed.
+ */
+static bool request_current_changes(struct client_call *call) {
+    struct client_message request;
+    CHECK(decode_request(call, &request) == 0);
+    struct buf frame = call->request; /* `request` points into it. */
+    buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_REQUEST_MAX);
+    request.u.space.stale = false;
+    set_request(call, &request);
+    buf_release(&frame);
+    return call->op.status == CLIENT_PENDING;
+}
+
 static void send_request(struct client_call *call) {
     struct client_channel *channel = &call->channel;
     bool has_stream = call->has_body || call->params.streams;
@@ -420,6 +435,12 @@ static void send_request(struct client_call *call) {
 
     if (call->needs_new_tree && channel->conn->protocol < SOCKET_PROTOCOL_KINDS) {
         attempt_failed(call, ERR_VERSION, "the node's release cannot mount a subdirectory or roll back; upgrade it");
+        return;
+    }
+
+    const bool is_too_new =
+        call->kind == CLIENT_SPACE_CHANGES && channel->conn->protocol < SOCKET_PROTOCOL_LOCAL_CHANGES;
+    if (is_too_new && !request_current_changes(call)) {
         return;
     }
 

@@ -56,7 +56,7 @@ struct client_keys_params {
     const char *space;
     struct space_keys keys;
     uint64_t revision;  /* 0: the current one */
-    bool stale;         /* reads the node's own replica, without a quorum */
+    bool stale;         /* reads the node's own replica, without a quorum; for changes, only if it has some */
     uint32_t page_size; /* in keys; 0: the default */
     enum client_keys_missing missing;
     struct client_timeouts timeouts;

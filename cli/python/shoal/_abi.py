@@ -570,6 +570,8 @@ class ReadOptions(Structure):
         ("count", c_bool),
         ("previous", c_bool),
         ("padding_2", c_uint8 * 6),
+        ("local", c_bool),
+        ("padding_3", c_uint8 * 7),
     ]
 
 

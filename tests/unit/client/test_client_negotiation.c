@@ -1,5 +1,6 @@
 /* A local client against a scripted node: when it takes the node for an older release, and for how long; and how it
  * looks up the keys of buckets. */
+#include "cli/lib/core/spaces.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/keyring.h"
@@ -225,6 +226,23 @@ TEST(a_node_without_encryption_gets_no_field_that_it_would_refuse, setup, teardo
     use_keyring(f, SOCKET_PROTOCOL_CHUNKS);
     (void)request(f, &plain_rm);
     assert_true(f->last.kind == CLIENT_RM && !f->open.plain_only);
+}
+
+static bool sends_local_changes(struct fixture *f, uint32_t protocol) {
+    const struct client_keys_params params = {.space = "s", .keys.span = SPACE_PREFIX, .revision = 7, .stale = true};
+    use_keyring(f, protocol);
+    assert_non_null(client_changes(f->client, NULL, &params));
+    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
+    assert_true(f->last.kind == CLIENT_SPACE_CHANGES && f->last.u.space.revision == 7);
+    return f->last.u.space.stale;
+}
+
+TEST(changes_may_come_from_the_replica_of_a_new_node, setup, teardown) {
+    assert_true(sends_local_changes(*state, SOCKET_PROTOCOL_LOCAL_CHANGES));
+}
+
+TEST(an_older_node_gets_a_linearizable_read_of_changes, setup, teardown) {
+    assert_false(sends_local_changes(*state, SOCKET_PROTOCOL_KINDS));
 }
 
 TEST(a_request_does_not_overtake_one_with_a_slower_lookup, setup, teardown) {

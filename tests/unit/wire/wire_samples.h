@@ -534,6 +534,8 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
     } else if (kind == CLIENT_OPEN) {
         m.u.open.plain_only = false;
         m.u.open.skips_corrupt = false;
+    } else if (kind == CLIENT_SPACE_CHANGES) { /* release 0.6.0 has frozen its later sample */
+        m.u.space.stale = false;
     } else if (kind == CLIENT_FS_REPLY) { /* release 0.4.0 had no wide locks */
         m.u.fs_response.lock.mode = most ? FS_EXCLUSIVE : FS_UNLOCKED;
     } else if (client_response_kind(kind) == CLIENT_FS_REPLY) {
@@ -596,6 +598,7 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     }
     sample_newest_fields(&s, CLIENT_PUT, false);
     sample_newest_fields(&s, CLIENT_OPEN, false);
+    sample_newest_fields(&s, CLIENT_SPACE_CHANGES, false);
     sample_newest_fields(&s, CLIENT_OPEN, true);
     sample_newest_fields(&s, CLIENT_BUCKET_CHANGE, true);
     buf_release(&s.buf);
