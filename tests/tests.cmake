@@ -229,7 +229,7 @@ if(TARGET shoal)
   target_link_options(read_rows PRIVATE LINKER:--undefined=command_node)
   # Loaded before the C library, so it is compiled without what the programs are.
   foreach(name bad_sector changing_file fail_malloc hang_disk lmdb_one other_storage restricted_system
-               signal_at_size slow_reads stop_reply stop_send suspend)
+               signal_at_size slow_reads slow_terminal stop_reply stop_send suspend)
     add_library(${name} MODULE ${tests}/e2e/preload/${name}.c)
     target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
   endforeach()

@@ -398,6 +398,18 @@ void catalog_count(struct catalog *c, struct catalog_totals *out) {
     *out = c->totals;
 }
 
+static struct progress_amount amount_of(const struct catalog_totals *totals) {
+    return (struct progress_amount){totals->files, totals->bytes + totals->old_bytes};
+}
+
+void catalog_begin_progress(struct catalog *c, struct progress *progress) {
+    struct catalog_totals totals;
+    if (progress->enabled) {
+        catalog_count(c, &totals);
+        progress_begin(progress, amount_of(&totals));
+    }
+}
+
 void catalog_each_version(struct catalog *c, catalog_visitor *visit, void *ctx) {
     struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("file"));
     for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
@@ -424,6 +436,11 @@ static int run_job(void *ctx, struct pool_worker *worker, void *job) {
     catalog_item_init(&item, &(const struct catalog_entry){job, strchr(job, '\0') + 1});
     free(job);
     const int rc = w->work(w->ctx, worker->shoal, &item);
+    if (w->progress && w->progress->enabled && strcmp(item.kind, "file") == 0 && !catalog_file_is_fs(item.value)) {
+        struct catalog_totals totals = {0};
+        count_versions(&item, &totals);
+        progress_finish(w->progress, amount_of(&totals));
+    }
     catalog_item_release(&item);
     return rc;
 }

@@ -5,6 +5,7 @@
 #include "cli/backup/catalog.h"
 #include "cli/lib/shoal_storage.h"
 #include "cli/lib/shoal.h"
+#include "cli/term/progress.h"
 #include "cli/tree/copy/worker_pool.h"
 
 /* The start of all keys of a kind. */
@@ -66,6 +67,9 @@ bool catalog_is_valid(struct catalog *c);
 /* The catalogue must be valid. It remembers the result until it changes. */
 void catalog_count(struct catalog *c, struct catalog_totals *out);
 
+/* Starts a stage of the progress line with all files and versions of the catalogue. */
+void catalog_begin_progress(struct catalog *c, struct progress *progress);
+
 /* An entry of a loaded or newly built catalogue, parsed. */
 struct catalog_item {
     json_t *key, *value;
@@ -77,6 +81,7 @@ void catalog_item_release(struct catalog_item *item);
 struct catalog_work {
     const struct cli_args *args;
     uint32_t workers_max;
+    struct progress *progress; /* NULL, or counts each file that is not in a file system */
     int (*work)(void *ctx, struct shoal *s, const struct catalog_item *item);
     void *ctx;
     uint64_t failed; /* output: the number of entries for which it has failed */

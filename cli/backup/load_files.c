@@ -244,7 +244,6 @@ static int complete_name(struct file_loader *l, struct shoal *shoal, const struc
 
     l->incomplete = true;
     const int rc = load_versions(&l->sender, shoal, &history, listed ? listed->count : 0, listed);
-    progress_add_file(&l->sender.progress, 0);
     return rc == CLI_PRECONDITION ? CLI_DONE : rc; /* the next round sees the new state */
 }
 
@@ -277,8 +276,10 @@ static int list_buckets(struct file_loader *l) {
     return rc;
 }
 
-static int run_round(struct file_loader *l) {
+/* The later rounds only check the result. */
+static int run_round(struct file_loader *l, bool is_first) {
     struct catalog_work work = {.args = l->params->args, .workers_max = LOAD_WORKERS, .work = load_name, .ctx = l};
+    work.progress = is_first ? &l->sender.progress : NULL;
     l->incomplete = false;
     catalog_init(&l->stored, l->params->archive);
     int rc = list_buckets(l);
@@ -291,7 +292,7 @@ static int run_round(struct file_loader *l) {
 
 static int load_all(struct file_loader *l) {
     for (int round = 0; l->incomplete && round < ROUNDS_MAX; round++) {
-        TRY(run_round(l));
+        TRY(run_round(l, round == 0));
     }
     struct tree_load trees = {
         .args = l->params->args, .catalog = l->params->catalog, .sender = &l->sender, .is_whole = true};
@@ -300,9 +301,8 @@ static int load_all(struct file_loader *l) {
 
 int load_files(const struct load_params *params, uint64_t *ret_sent_bytes) {
     struct file_loader l = {.params = params, .sender.archive = params->archive, .incomplete = true};
-    struct catalog_totals totals;
-    catalog_count(params->catalog, &totals);
-    progress_init(&l.sender.progress, "restore", totals.bytes + totals.old_bytes);
+    progress_init(&l.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
+    catalog_begin_progress(params->catalog, &l.sender.progress);
     int rc = load_all(&l);
     progress_clear(&l.sender.progress);
     if (l.sender.corrupt) {

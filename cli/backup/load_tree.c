@@ -401,7 +401,7 @@ static int restore_name(struct name_job *j) {
     } else {
         l->params->restored++;
     }
-    progress_add_file(&l->params->sender->progress, 0);
+    progress_finish(&l->params->sender->progress, (struct progress_amount){1, j->version.size});
     return CLI_DONE;
 }
 
@@ -571,7 +571,9 @@ static void submit_file(struct tree_loader *l, const struct catalog_entry *entry
     json_t *key = json_loads(entry->key, 0, NULL);
     const char *name = json_string_value(json_array_get(key, 1));
     const uint64_t directory = find_directory(l, name);
-    if (name[strlen(name) - 1] != '/') {
+    if (name[strlen(name) - 1] == '/') {
+        progress_finish(&l->params->sender->progress, (struct progress_amount){.files = 1});
+    } else {
         struct name_job *j = job_new(l, name, directory);
         j->defers = j->stat.links > 1;
         (void)pool_submit(&l->pool, j);

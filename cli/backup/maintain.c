@@ -109,7 +109,12 @@ static bool blocks_are_intact(struct verifier *v, const struct saved_version *sa
 bool verifier_check(struct verifier *v, uint64_t snapshot, const char *name, const struct saved_version *saved,
                     bool is_current) {
     char fault[BLOCK_FAULT_SIZE], plain[SHOAL_NAME_MAX + 1];
-    if (saved->is_lost || blocks_are_intact(v, saved, fault)) {
+    if (saved->is_lost) {
+        return true;
+    }
+    const bool is_intact = blocks_are_intact(v, saved, fault);
+    progress_finish(&v->progress, (struct progress_amount){is_current, saved->size});
+    if (is_intact) {
         return true;
     }
     progress_clear(&v->progress);
@@ -147,6 +152,9 @@ static uint64_t drop_versions(struct verifier *v, const struct saved_snapshot *s
 
 /* Drops the corrupt versions, or without a verifier the lost ones. */
 static uint64_t drop_unusable(struct verifier *v, const struct saved_snapshot *snapshot, struct catalog *catalog) {
+    if (v) {
+        catalog_begin_progress(catalog, &v->progress);
+    }
     struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("file"));
     struct catalog changes;
     uint64_t total = 0;

@@ -146,7 +146,6 @@ static int store(const struct merged_name *m, const struct file_history *file, s
     TRY(rc);
     h->files += file->removed ? 0 : 1;
     h->old_versions += json_array_size(file->versions) - first - (file->removed ? 0 : 1);
-    progress_add_file(&h->sender.progress, 0);
     return CLI_DONE;
 }
 
@@ -355,6 +354,8 @@ static int merge_flat_files(struct file_merger *m) {
     struct histories *h = m->h;
     struct catalog_work work = {.args = h->params->args, .workers_max = PARTIAL_WORKERS, .work = merge_entry, .ctx = m};
     TRY(list_buckets(m));
+    work.progress = &h->sender.progress;
+    catalog_begin_progress(h->params->catalog, work.progress);
     int rc = catalog_each_item(h->params->catalog, CATALOG_KIND("file"), &work);
     TRY(count_failures(h, rc, work.failed));
     if (!h->dry_run && h->failed == 0) {

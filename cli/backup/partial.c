@@ -323,6 +323,10 @@ static int restore_all(struct restorer *r, const char *prefix, uint64_t *ret_fai
     const bool is_ordered = strcmp(prefix, CATALOG_KIND("parent")) == 0;
     struct catalog_work work = {
         .args = r->params->args, .workers_max = is_ordered ? 1 : PARTIAL_WORKERS, .work = restore_entry, .ctx = r};
+    if (strcmp(prefix, CATALOG_KIND("file")) == 0) {
+        work.progress = &r->sender.progress;
+        catalog_begin_progress(r->params->catalog, work.progress);
+    }
     const int rc = catalog_each_item(r->params->catalog, prefix, &work);
     *ret_failed = work.failed;
     return r->failure ? r->failure : rc;

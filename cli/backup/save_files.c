@@ -510,6 +510,14 @@ static int collect_job(struct file_saver *s, struct shoal *shoal, const struct s
     return collect_versions(s, shoal, j->name, sources, versions, ret_exists);
 }
 
+static struct progress_amount amount_of(const struct listed_name *listed) {
+    struct progress_amount amount = {.files = listed->exists};
+    for (size_t i = 0; i < listed->count; i++) {
+        amount.bytes += listed->versions[i].size;
+    }
+    return amount;
+}
+
 static int save_name(void *ctx, struct pool_worker *worker, void *job) {
     struct file_saver *s = ctx;
     struct save_job *j = job;
@@ -520,8 +528,9 @@ static int save_name(void *ctx, struct pool_worker *worker, void *job) {
     if (!s->failure) {
         sources[SOURCE_PREVIOUS] = catalog_get_value(s->params.previous, j->key);
         sources[SOURCE_RESUMED] = catalog_get_value(&s->resumed, j->key);
+        const struct progress_amount amount = j->saved ? (struct progress_amount){0} : amount_of(j->name);
         rc = collect_job(s, worker->shoal, j, sources, versions, &exists);
-        progress_add_file(&s->progress, 0);
+        progress_finish(&s->progress, amount);
     }
     if (rc != CLI_DONE) {
         s->failure = rc;
@@ -631,8 +640,11 @@ done:
 static int list_names(struct file_saver *s, struct catalog *names) {
     const struct shoal_bucket *bucket;
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
+    struct progress_amount total = {0};
     int status = 0, rc = CLI_DONE;
     while ((status = shoal_bucket_next(op, &bucket)) == 0) {
+        total.files += bucket->files;
+        total.bytes += bucket->bytes + bucket->old_bytes;
         save_end_part(&s->params, "list of", "buckets");
         rc = list_bucket(s, bucket, names);
         save_end_part(&s->params, "bucket", bucket->name);
@@ -641,6 +653,9 @@ static int list_names(struct file_saver *s, struct catalog *names) {
         }
     }
     rc = cli_report(op, status);
+    if (s->pass == 1) {
+        progress_begin(&s->progress, total);
+    }
 done:
     shoal_op_free(op);
     return rc;

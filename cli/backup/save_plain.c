@@ -64,7 +64,7 @@ static int save_file(const struct save_context *context, const struct shoal_file
     catalog_set(context->out, key, value);
     *context->read_bytes += size;
     progress_add(context->progress, size);
-    progress_add_file(context->progress, 0);
+    progress_finish(context->progress, (struct progress_amount){1, size});
     return CLI_DONE;
 }
 
@@ -192,7 +192,7 @@ static bool take_previous(const struct save_context *context, const char *key, c
         return false;
     }
     catalog_set(context->out, catalog_key("file", listed->name, NULL), value);
-    progress_add_file(context->progress, 0);
+    progress_finish(context->progress, (struct progress_amount){1, listed->versions[0].size});
     return true;
 }
 

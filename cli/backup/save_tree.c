@@ -159,7 +159,6 @@ static void record_names(const struct tree_saver *s, const json_t *names, json_t
             s->params->journal(s->params->ctx, key, value);
         }
         catalog_set(s->params->out, key, value);
-        progress_add_file(s->params->progress, 0);
     }
 }
 
@@ -201,6 +200,8 @@ static int save_inode(void *ctx, struct pool_worker *worker, void *job) {
         }
     }
     record_names(s, j->names, version, !is_reused);
+    progress_finish(s->params->progress,
+                    (struct progress_amount){!S_ISDIR(j->stat.mode), S_ISDIR(j->stat.mode) ? 0 : j->stat.size});
 done:
     if (rc != CLI_DONE) {
         s->failure = rc;

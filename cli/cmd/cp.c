@@ -11,6 +11,7 @@
 #include "cli/term/name_hints.h"
 #include "cli/term/operands.h"
 #include "cli/term/options.h"
+#include "cli/term/progress.h"
 #include "cli/term/shell_text.h"
 #include "cli/tree/copy/receipt.h"
 #include "cli/tree/copy/tree.h"
@@ -23,7 +24,8 @@ struct copy_request {
     bool moves, if_absent;
     struct name_fence fence;
     struct receipt receipt;
-    int exit_code; /* of the first file that has failed */
+    struct progress progress; /* of files that the user has named */
+    int exit_code;            /* of the first file that has failed */
     bool has_warned;
     bool may_be_stray; /* One of the two names of a single file was probably meant as a local path. */
 };
@@ -129,6 +131,9 @@ static int copy_file(const struct cli_args *args, struct shoal *shoal, struct co
     receipt_begin_file(&copy->receipt, shoal, &file);
     struct shoal_op *op = send_copy(shoal, copy, names);
     const int rc = shoal_file_info(op, &stored);
+    if (rc != 0 || shoal_op_warning(op)) {
+        progress_clear(&copy->progress);
+    }
     copy->has_warned = receipt_end_file(&copy->receipt, &file, rc == 0 ? stored : NULL);
     int exit_code;
     if (copy->exit_code == CLI_DONE) {
@@ -162,6 +167,9 @@ static int copy_files(struct cli_args *args, struct copy_request *copy) {
     }
 
     TRY(cli_connect(args, NULL, -1, &shoal));
+    progress_init(&copy->progress, args->operands[count], PROGRESS_SIZE_UNKNOWN);
+    copy->progress.enabled &= count > 1 && !cli_given(args, "quiet");
+    progress_begin(&copy->progress, (struct progress_amount){.files = (uint64_t)count});
     receipt_begin_bucket(&copy->receipt, shoal, names.new_name);
     for (int i = 0; i < count; i++) {
         int exit_code = CLI_USAGE;
@@ -171,7 +179,9 @@ static int copy_files(struct cli_args *args, struct copy_request *copy) {
         if (copy->exit_code == CLI_DONE) {
             copy->exit_code = exit_code;
         }
+        progress_finish(&copy->progress, (struct progress_amount){.files = 1});
     }
+    progress_clear(&copy->progress);
     receipt_end_bucket(&copy->receipt, shoal);
     shoal_close(shoal);
 

@@ -29,6 +29,7 @@
 #include "crypto/check.h"
 #include "node/system/paths.h"
 
+#define SIZE_LOOKUP_MS 2000
 #define PART_SIZE 4           /* bytes of the version that identify its partial file */
 #define RANGE_OPEN UINT64_MAX /* the last byte of a range that has no end */
 
@@ -53,6 +54,7 @@ struct get {
     int interrupt_fd;
     struct output output;
     struct progress progress;
+    struct progress *series;          /* of several files, or NULL */
     struct last_copy_check last_copy; /* passes from one file to the next */
 };
 
@@ -307,7 +309,8 @@ static int get_into_output(struct get *g, const struct shoal_file *stored, struc
     g->output.no_clobber = g->options.plan.no_clobber;
     progress_init(&g->progress, g->name, g->resumed_bytes + size);
     g->progress.enabled &= !g->options.quiet;
-    g->progress.moved = g->progress.before = g->resumed_bytes;
+    g->progress.done.bytes = g->progress.before.bytes = g->resumed_bytes;
+    g->progress.whole = g->series;
 
     int exit_code = get_hash_partial_file(g);
     if (exit_code == CLI_DONE) {
@@ -481,13 +484,36 @@ static void get_count(const struct get *g, struct receipt *receipt) {
     }
 }
 
+/* Only a terminal needs the sizes in advance. Each get reports its own errors. */
+static void get_begin_series(const struct cli_args *args, const struct get *common, int count, struct progress *out) {
+    struct progress_amount total = {.files = (uint64_t)count};
+    const struct cli_connect_params quietly = {.quiet = true};
+    const struct shoal_file *file;
+    struct shoal *shoal;
+    progress_init(out, args->operands[args->operand_count - 1], PROGRESS_SIZE_UNKNOWN);
+    out->enabled &= count > 1 && !common->options.quiet;
+    if (!out->enabled || cli_connect(args, &quietly, common->interrupt_fd, &shoal) != CLI_DONE) {
+        return;
+    }
+    for (int i = 0, rc = 0; i < count && !shoal_status_is_transient(rc); i++) {
+        struct shoal_op *op = shoal_stat(shoal, names_without_scheme(args->operands[i]), NULL);
+        rc = shoal_file_info(shoal_op_set_timeout(op, SIZE_LOOKUP_MS), &file);
+        total.bytes += rc == 0 ? file->size : 0;
+        shoal_op_free(op);
+    }
+    shoal_close(shoal);
+    progress_begin(out, total);
+}
+
 /* As cp(1), it continues after a file that fails. `common` has the options. */
 static int get_files(struct cli_args *args, const struct get *common) {
     const int count = MAX(args->operand_count - 1, 1);
     int exit_code = CLI_DONE;
     struct receipt receipt;
     struct get g = *common;
+    struct progress series;
     receipt_init(&receipt, args);
+    get_begin_series(args, common, count, &series);
     for (int i = 0; i < count; i++) {
         if (interrupt_came(common->interrupt_fd)) {
             return CLI_FAILED;
@@ -496,17 +522,21 @@ static int get_files(struct cli_args *args, const struct get *common) {
         g = *common;
         g.last_copy = last_copy;
         g.operand = i;
+        g.series = series.enabled ? &series : NULL;
+        g.progress.whole = g.series;
         g.offers_nearest = exit_code == CLI_DONE;
         int file_exit = CLI_USAGE;
         if (get_read_file(args, &g, args->operands[i]) == CLI_END) {
             file_exit = get_transfer(&g, args);
         }
+        progress_finish(&series, (struct progress_amount){1, g.progress.total.bytes});
         if (file_exit == CLI_DONE) {
             get_count(&g, &receipt);
         } else if (exit_code == CLI_DONE) {
             exit_code = file_exit;
         }
     }
+    progress_clear(&series);
     receipt_print_fetched(&receipt, args->operand_count > 1 ? args->operands[count] : g.base);
     return exit_code;
 }

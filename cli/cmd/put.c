@@ -66,7 +66,7 @@ struct put_source {
 struct put_series {
     struct put *put;
     struct put_source *sources;
-    struct shoal *shoal; /* NULL: one source at a time, with its own handle and progress line */
+    struct shoal *shoal; /* NULL: one source at a time, with its own handle */
     struct progress progress;
     struct sys_semaphore buffers;
     pthread_mutex_t filter_lock;
@@ -302,12 +302,10 @@ static int put_send(const struct put_series *series, struct upload *upload, bool
         return exit_code;
     }
 
-    if (series->shoal) {
-        progress_add_file(upload->progress, upload->size);
-    } else {
+    if (!series->shoal) {
         progress_clear(upload->progress);
     }
-    if (receipt_end_file(&p->receipt, &file, &(struct shoal_file){.size = upload->size, .version = upload->version})) {
+    if (receipt_end_file(&p->receipt, &file, &(struct shoal_file){.version = upload->version})) {
         p->has_warned = true;
     }
     if (p->destination && names_warn_of_bucket(upload->shoal, upload->name)) {
@@ -319,8 +317,10 @@ static int put_send(const struct put_series *series, struct upload *upload, bool
 
 static int put_send_alone(struct put_series *series, struct upload *upload, bool is_link) {
     TRY(cli_connect(series->put->options.args, NULL, -1, &upload->shoal));
-    progress_init(upload->progress, upload->name, upload->expected_size);
-    upload->progress->enabled &= !series->put->options.quiet;
+    if (upload->progress->total.files == 0) {
+        progress_init(upload->progress, upload->name, upload->expected_size);
+        upload->progress->enabled &= !series->put->options.quiet;
+    }
     receipt_begin_bucket(&series->put->receipt, upload->shoal, upload->name);
     const int exit_code = put_send(series, upload, is_link);
     progress_clear(upload->progress);
@@ -442,7 +442,24 @@ static int put_source_store(void *ctx, struct pool_worker *worker, size_t index)
     } else {
         source->exit_code = put_file(series, source, worker->block, NULL);
     }
+    if (series->progress.total.files > 0) {
+        progress_finish(&series->progress, (struct progress_amount){1, put_source_bytes(series, index)});
+    }
     return source->exit_code;
+}
+
+static void put_begin_progress(struct put_series *series, size_t count) {
+    const struct put *p = series->put;
+    struct progress_amount total = {.files = count};
+    progress_init(&series->progress, p->destination ? p->destination : p->name, PROGRESS_SIZE_UNKNOWN);
+    series->progress.enabled &= !p->options.quiet && !p->options.dry_run;
+    if (count == 1 || !series->progress.enabled) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        total.bytes += put_source_bytes(series, i);
+    }
+    progress_begin(&series->progress, total);
 }
 
 static void put_note_exit(struct put *p, int exit_code) {
@@ -517,9 +534,9 @@ static int put_files(struct cli_args *args, struct put *p, char *const *paths, s
         CHECK(series.sources[i].name);
     }
     if (rc != CLI_STOP) {
-        progress_init(&series.progress, p->destination ? p->destination : p->name, PROGRESS_SIZE_UNKNOWN);
-        series.progress.enabled &= !p->options.quiet;
+        put_begin_progress(&series, count);
         put_series_store(&series, count);
+        progress_clear(&series.progress);
     }
     for (size_t i = 0; i < count; i++) {
         free(series.sources[i].name);

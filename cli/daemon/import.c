@@ -21,6 +21,7 @@ struct import_command {
     struct import_options options;
     struct old_swarm *swarm;
     bool has_node;
+    bool is_measuring; /* The import will meet the same corruption again. */
     struct worker_pool workers;
     struct progress progress;
     struct sys_semaphore large_transfers;
@@ -85,8 +86,10 @@ static int find_node(struct import_command *c) {
 
 static void corruption_found(void *ctx, const char *message) {
     struct import_command *c = ctx;
-    progress_clear(&c->progress);
-    cli_warning("%s", message);
+    if (!c->is_measuring) {
+        progress_clear(&c->progress);
+        cli_warning("%s", message);
+    }
 }
 
 static int open_swarm(struct import_command *c) {
@@ -121,6 +124,7 @@ static void import_file(struct import_command *c, const struct old_file *file, s
         return;
     }
     enum import_result result = import_transfer_run(&transfer);
+    progress_finish(&c->progress, (struct progress_amount){1, file->size});
     pthread_mutex_lock(&c->lock);
     import_report_file(&c->report, &transfer, result);
     if (transfer.status == ERR_NO_SPACE || cli_exit_of(transfer.status) == CLI_UNAVAILABLE) {
@@ -160,10 +164,28 @@ static bool submit_file(void *ctx, const struct old_file *file) {
     return !has_stopped(c);
 }
 
+static bool measure_file(void *ctx, const struct old_file *file) {
+    struct progress_amount *total = ctx;
+    total->files++;
+    total->bytes += file->size;
+    return true;
+}
+
+static void begin_progress(struct import_command *c) {
+    struct progress_amount total = {0};
+    if (c->progress.enabled) {
+        c->is_measuring = true;
+        old_swarm_each_file(c->swarm, measure_file, &total);
+        c->is_measuring = false;
+        progress_begin(&c->progress, total);
+    }
+}
+
 static int import_files(struct import_command *c) {
     const struct pool_params params = {.args = c->args, .interrupt_fd = -1, .work = run_job, .drop = free, .ctx = c};
     sys_semaphore_init(&c->large_transfers, LARGE_TRANSFERS_MAX);
     CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
+    begin_progress(c);
     import_report_begin(&c->report);
     pool_start(&c->workers, &params);
     old_swarm_each_file(c->swarm, submit_file, c);

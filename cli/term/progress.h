@@ -7,25 +7,39 @@
 #include <stdint.h>
 
 #define PROGRESS_SIZE_UNKNOWN UINT64_MAX
+#define PROGRESS_LINE_SIZE 256
 
-/* Several threads may add to it. */
+struct progress_amount {
+    uint64_t files, bytes;
+};
+
+/* Several threads may add to it, each for one file at a time. */
 struct progress {
     pthread_mutex_t lock;
+    struct progress *whole; /* NULL, or has the line in place of this one */
     const char *name;
-    uint64_t total; /* PROGRESS_SIZE_UNKNOWN for a pipe */
-    uint64_t moved;
-    uint64_t before; /* the part of `moved` that an earlier command transferred */
-    uint64_t files;  /* completed files, if there are several */
-    uint64_t files_bytes;
-    uint64_t started_ms;
-    uint64_t shown_ms;
+    struct progress_amount total; /* no files: it is one file, or their number is unknown */
+    struct progress_amount done;  /* also by skipping and failing */
+    uint64_t moved;               /* bytes */
+    uint64_t started_ms, shown_ms;
+    uint64_t measured_ms;          /* when the total became known, */
+    struct progress_amount before; /* and how much was done then */
     bool enabled;
     bool visible;
 };
 
-void progress_init(struct progress *p, const char *name, uint64_t total);
+/* `size_bytes` is that of a single file, or PROGRESS_SIZE_UNKNOWN. */
+void progress_init(struct progress *p, const char *name, uint64_t size_bytes);
+/* Starts a stage of the command, whose amount is known. */
+void progress_begin(struct progress *p, struct progress_amount total);
+/* Corrects the total, between files. */
+void progress_set_rest(struct progress *p, struct progress_amount rest);
 void progress_add(struct progress *p, uint64_t bytes);
-void progress_add_file(struct progress *p, uint64_t size_bytes);
+/* Counts files as done, whatever their outcome. Their size replaces the bytes that this thread has added for them. */
+void progress_finish(struct progress *p, struct progress_amount amount);
 void progress_clear(struct progress *p); /* erases the line */
+
+/* The line has fewer than `columns` characters. `p` is locked, or has one thread. */
+void progress_format(const struct progress *p, uint64_t now_ms, unsigned columns, char out[PROGRESS_LINE_SIZE]);
 
 #endif

@@ -30,7 +30,7 @@ void screen_open(struct screen *s) {
 void screen_show(const struct screen *s, const char *text, size_t size) {
     unsigned rows = ROWS_DEFAULT, columns = COLUMNS_DEFAULT;
     CHECK(s->open);
-    sys_console_size(&rows, &columns);
+    sys_console_size(STDOUT_FILENO, &rows, &columns);
 
     fputs(TO_THE_TOP, stdout);
     unsigned row = 0;

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Sets the size of the terminal on standard output, if that is known. */
-void sys_console_size(unsigned *rows, unsigned *columns);
+/* Sets the size of the terminal on this descriptor, if that is known. */
+void sys_console_size(int fd, unsigned *rows, unsigned *columns);
 /* Reads a line from the terminal without showing it. A failure sets errno. */
 bool sys_console_read_secret(const char *prompt, char *out, size_t size);
 

@@ -101,13 +101,14 @@ static int refuse_own_mount(const struct transfer *t) {
     return exit_code;
 }
 
-static int hash_download(struct shoal_op *get, struct shoal_digest *out) {
+static int hash_download(struct shoal_op *get, struct progress *progress, struct shoal_digest *out) {
     struct shoal_hasher *hasher = shoal_hasher_new();
     const uint8_t *bytes;
     size_t size;
     int rc;
     while ((rc = shoal_read(get, &bytes, &size)) == 0) {
         shoal_hasher_add(hasher, bytes, size);
+        progress_add(progress, size);
     }
     CHECK(shoal_hasher_finish(hasher, out) == 0);
     return rc;
@@ -125,13 +126,14 @@ static int compare_download(void *ctx, struct pool_worker *worker, void *job) {
     struct shoal_op *get =
         shoal_get(worker->shoal, stored->name,
                   SHOAL_OPTIONS(shoal_get_options, .version = stored->version, .raw = stored->listed.has_sse));
-    const int rc = hash_download(get, &digest);
+    const int rc = hash_download(get, &v->transfer.progress, &digest);
+    progress_finish(&v->transfer.progress, (struct progress_amount){1, stored->size});
     int exit_code = CLI_DONE;
     if (rc == SHOAL_ERR_CLOSED || rc == SHOAL_ERR_TIMEOUT || rc == SHOAL_ERR_UNREACHABLE) {
         exit_code = atomic_exchange(&v->gave_up, cli_exit_of(rc)); /* Only the first worker reports this. */
     }
     if (exit_code == CLI_DONE) {
-        exit_code = cli_report(get, rc);
+        exit_code = transfer_report(&v->transfer, get, rc);
     }
     shoal_op_free(get);
     if (exit_code != CLI_DONE) {
@@ -145,6 +147,14 @@ static int compare_download(void *ctx, struct pool_worker *worker, void *job) {
 
 static int compare_downloads(struct tree_verifier *v) {
     struct transfer *t = &v->transfer;
+    struct progress_amount total = {0};
+    for (size_t i = 0; i < v->item_count; i++) {
+        if (v->items[i].needs_download) {
+            total.files++;
+            total.bytes += v->items[i].stored->size;
+        }
+    }
+    progress_begin(&t->progress, total);
     transfer_start_pool(t, compare_download, v);
     for (size_t i = 0; i < v->item_count; i++) {
         struct verify_item *item = &v->items[i];
@@ -152,7 +162,9 @@ static int compare_downloads(struct tree_verifier *v) {
             break;
         }
     }
-    TRY(pool_finish(&t->pool));
+    const int exit_code = pool_finish(&t->pool);
+    progress_clear(&t->progress);
+    TRY(exit_code);
     return v->gave_up;
 }
 

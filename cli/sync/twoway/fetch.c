@@ -347,12 +347,12 @@ static int fetch_file(struct two_way_pass *pass, struct pool_worker *worker, str
         part_remove(pass->sync, item); /* This disk may never take the file. */
     }
     item->received_bytes = f.size;
+    progress_finish(&pass->down.progress, (struct progress_amount){1, f.stored->size});
     if (item->state != ITEM_OPEN) {
         (void)unlinkat(pass->sync->swap, f.slot, 0);
     } else if (exit_code != CLI_DONE) {
         item->state = ITEM_FAILED;
     } else {
-        progress_add_file(&pass->down.progress, f.size);
         install_or_await_flush(pass, item, f.slot);
     }
     return exit_code;

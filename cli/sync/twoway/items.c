@@ -347,6 +347,11 @@ static bool may_equal_known_content(const struct merge *m, const struct merge_it
     return (local && local->size == stored->size) || (row && row->size == stored->size);
 }
 
+static bool is_new_file(const struct merge_item *item, enum side side, const struct agreed_row *row) {
+    const struct tree_entry *entry = item->entry[side];
+    return entry && !entry->is_directory && item->stamp[side] != row->stamp[side];
+}
+
 /* Returns false if the base knows the content of both sides. */
 static bool find_needs(const struct merge *m, struct merge_item *item) {
     struct tree_entry *stored = item->entry[SIDE_STORED];
@@ -355,7 +360,7 @@ static bool find_needs(const struct merge *m, struct merge_item *item) {
     bool is_new[SIDES];
     for (enum side side = SIDE_LOCAL; side < SIDES; side++) {
         struct tree_entry *entry = item->entry[side];
-        is_new[side] = entry && !entry->is_directory && item->stamp[side] != row.stamp[side];
+        is_new[side] = is_new_file(item, side, &row);
         if (entry && !is_new[side]) {
             entry->digest = row.digest;
             entry->has_digest = true;
@@ -367,6 +372,12 @@ static bool find_needs(const struct merge *m, struct merge_item *item) {
         stored && stored->listed.has_record && (is_new[SIDE_STORED] || merge_stored_mode(item) != row.mode);
     item->parent->must_flush |= item->must_read || !has_row;
     return is_new[SIDE_LOCAL] || is_new[SIDE_STORED];
+}
+
+bool merge_has_new_file(const struct merge *m, const struct merge_item *item) {
+    struct agreed_row row = {0};
+    (void)rows_get(m->base, item->key, item_entry(item)->path, &row);
+    return is_new_file(item, SIDE_LOCAL, &row) || is_new_file(item, SIDE_STORED, &row);
 }
 
 static uint64_t size_of(const struct merge_item *item, enum side side) {

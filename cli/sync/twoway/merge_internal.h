@@ -186,8 +186,9 @@ void merge_begin(struct merge *m, struct tree_entries *listings[SIDES], struct t
 /* Drops the items of the files whose entries the function selects. */
 void merge_remove(struct merge *m, bool (*selects)(const struct tree_entry *entry));
 void merge_release(struct merge *m);
-bool merge_is_quiet(const struct merge *m);                /* both sides are as the base has them */
-uint64_t merge_larger_size(const struct merge_item *item); /* of its two files */
+bool merge_is_quiet(const struct merge *m);                                    /* both sides are as the base has them */
+bool merge_has_new_file(const struct merge *m, const struct merge_item *item); /* on either side, since the base */
+uint64_t merge_larger_size(const struct merge_item *item);                     /* of its two files */
 /* Opens a batch of items. Returns whether another call would open more. */
 bool merge_admit(struct merge *m, struct batch_limits limits);
 /* Opens the items that need no transfer, and the smallest others within the limits. The bulk stays new. Returns whether

@@ -47,6 +47,7 @@ struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hook
     down->plan.direction = PLAN_RESTORE;
     transfer_init(&pass->up, up, &sync->source, sync->params.folder, &pass->hooks);
     transfer_init(&pass->down, down, sync->params.folder, sync->params.directory, &pass->hooks);
+    pass->down.progress.whole = &pass->up.progress;
     return pass;
 }
 
@@ -370,6 +371,7 @@ static int run_steps(struct two_way_pass *pass, bool deletes) {
         exit_code = apply_deletions(pass);
     }
     const int flushed = flush_steps(pass, &has_puts);
+    progress_clear(&pass->up.progress);
     allow_other_passes(pass, false);
     space_review(pass);
     TRY(flushed);
@@ -397,9 +399,23 @@ static int run_batch(struct two_way_pass *pass) {
     return pass->sync->params.options->dry_run ? CLI_DONE : run_steps(pass, false);
 }
 
+static void note_progress(struct two_way_pass *pass) {
+    status_note_progress(pass);
+    if (pass->up.progress.enabled) {
+        struct progress_amount rest = {0};
+        EACH_ITEM(item, pass) {
+            if (item->state == ITEM_NEW && merge_has_new_file(&pass->merge, item)) {
+                rest.files++;
+                rest.bytes += merge_larger_size(item);
+            }
+        }
+        progress_set_rest(&pass->up.progress, rest);
+    }
+}
+
 int pass_run_batches(struct two_way_pass *pass) {
     for (bool has_more = true; has_more;) {
-        status_note_progress(pass);
+        note_progress(pass);
         has_more = merge_admit(&pass->merge, (struct batch_limits){BATCH_FILES, BATCH_BYTES});
         TRY(run_batch(pass));
         background_end_batch(pass);
@@ -408,7 +424,7 @@ int pass_run_batches(struct two_way_pass *pass) {
 }
 
 int pass_run_foreground(struct two_way_pass *pass) {
-    status_note_progress(pass);
+    note_progress(pass);
     (void)merge_admit_small(&pass->merge, (struct batch_limits){FOREGROUND_FILES, FOREGROUND_BYTES});
     return run_batch(pass);
 }
@@ -416,7 +432,7 @@ int pass_run_foreground(struct two_way_pass *pass) {
 /* Documents then arrive before photos, and their next edits do not wait for those. */
 static int run_smallest_first(struct two_way_pass *pass) {
     for (struct batch_limits limits = {FOREGROUND_FILES, FOREGROUND_BYTES}; limits.bytes <= SMALL_BATCH_BYTES_MAX;) {
-        status_note_progress(pass);
+        note_progress(pass);
         if (merge_admit_small(&pass->merge, limits)) {
             TRY(run_batch(pass));
             background_end_batch(pass);

@@ -144,7 +144,10 @@ int directory_compare(const struct tree_side *side, struct tree_entries *local, 
     for (size_t i = 0; is_source(side) && i < local->count; i++) {
         metadata_fit(&local->all[i]->metadata, &options->pairs);
     }
-    scan_digests(&scan, local, &options->plan);
+    struct progress progress;
+    progress_init(&progress, "comparing", PROGRESS_SIZE_UNKNOWN);
+    progress.enabled = side->transfer->progress.enabled;
+    scan_digests(&scan, local, &options->plan, &progress);
     if (!options->plan.checksum) {
         TRY(remote_records_find_composed(side->transfer, stored, local));
     }

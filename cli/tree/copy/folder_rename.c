@@ -46,6 +46,7 @@ int folder_try_rename(struct transfer *t) {
     TRY(cli_report_last(rc));
 
     t->is_applied = true;
+    t->progress.enabled = false; /* All files have moved at once. */
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
         if (!entry->is_directory) {

@@ -14,7 +14,9 @@
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
-#define LOOKUP_WAIT_MS 1000 /* after the change, which may need fewer arcs than a lookup */
+#define LOOKUP_WAIT_MS 1000 /* for a lookup that needs more arcs than the change */
+#define BUCKET_WAIT_MS 2000 /* likewise, before the change */
+#define STAT_WAIT_MS 5000   /* for one that needs the same arc, so that the change would wait too */
 #define BRIEF_MS 10000      /* the five seconds of `shoal help undo`, and a margin for this machine's clock */
 #define PAGE_ENTRIES 1000
 #define PAGE_MS 2000
@@ -30,18 +32,27 @@ void receipt_init(struct receipt *r, const struct cli_args *args) {
 
 /* ---- the bucket -------------------------------------------------------------------------------------------------- */
 
+static void read_bucket(struct receipt *r) {
+    const struct shoal_bucket *bucket;
+    const int rc = shoal_bucket_next(r->bucket_lookup, &bucket);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    if (rc == 0 && bucket->record.versioning != SHOAL_VERSIONING_ENABLED) {
+        r->keeps_no_versions = bucket->settings.changed_ms != 0 && bucket->settings.versions == 0;
+    }
+    r->is_missing_bucket = rc == SHOAL_ERR_NOT_FOUND && strcmp(r->bucket, "default") != 0;
+    shoal_op_free(r->bucket_lookup);
+    r->bucket_lookup = NULL;
+}
+
 void receipt_begin_bucket(struct receipt *r, struct shoal *shoal, const char *name) {
     if (!r->is_shown || r->bucket[0] != '\0') {
         return;
     }
     names_bucket(name, r->bucket);
-    r->bucket_lookup = shoal_op_set_wait(shoal_bucket_list(shoal, r->bucket), LOOKUP_WAIT_MS);
-}
-
-/* The lookup may have seen some of this command's own files. */
-static bool may_be_new(const struct receipt *r, const struct shoal_bucket *bucket) {
-    const bool is_configured = bucket->record.created_ms != 0 || bucket->settings.changed_ms != 0;
-    return !is_configured && bucket->old_versions == 0 && bucket->files > 0 && bucket->bytes <= r->bytes;
+    r->bucket_lookup = shoal_op_set_wait(shoal_bucket_list(shoal, r->bucket), BUCKET_WAIT_MS);
+    read_bucket(r);
 }
 
 static void compare_with_buckets(struct receipt *r, struct shoal *shoal) {
@@ -50,9 +61,7 @@ static void compare_with_buckets(struct receipt *r, struct shoal *shoal) {
     struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_list(shoal, NULL), LOOKUP_WAIT_MS);
     for (size_t i = 0; i < BUCKETS_MAX && shoal_bucket_next(op, &bucket) == 0; i++) {
         const size_t edits = spelling_distance(r->bucket, strlen(r->bucket), bucket->name, strlen(bucket->name));
-        if (edits == 0) {
-            r->is_new_bucket |= r->bytes > 0 && may_be_new(r, bucket);
-        } else if (edits < fewest) {
+        if (edits > 0 && edits < fewest) {
             fewest = edits;
             (void)snprintf(r->similar_bucket, sizeof(r->similar_bucket), "%s", bucket->name);
         }
@@ -60,25 +69,19 @@ static void compare_with_buckets(struct receipt *r, struct shoal *shoal) {
     shoal_op_free(op);
 }
 
+/* A late response still has the settings. It may already include this command's files, so the bucket is not new then.
+ */
 void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
-    const struct shoal_bucket *bucket;
-    if (!r->bucket_lookup) {
-        return;
-    }
-    const int rc = shoal_bucket_next(r->bucket_lookup, &bucket);
-    if (rc == 0 && bucket->record.versioning != SHOAL_VERSIONING_ENABLED) {
-        r->keeps_no_versions = bucket->settings.changed_ms != 0 && bucket->settings.versions == 0;
-    }
-    const bool is_default = strcmp(r->bucket, "default") == 0;
-    const bool only_adds = r->files > 0 && r->replaced == 0 && !is_default;
-    r->is_missing_bucket = rc == SHOAL_ERR_NOT_FOUND && !is_default;
-    r->is_new_bucket = only_adds && rc == SHOAL_ERR_NOT_FOUND;
-    const bool is_unclear = only_adds && rc == 0 && may_be_new(r, bucket) && bucket->files <= r->files;
-    if (r->is_new_bucket || is_unclear) {
-        compare_with_buckets(r, shoal);
+    if (r->bucket_lookup) {
+        shoal_op_set_wait(r->bucket_lookup, 0);
+        read_bucket(r);
     }
     shoal_op_free(r->bucket_lookup);
     r->bucket_lookup = NULL;
+    if (!r->is_new_bucket && r->is_missing_bucket && r->files > 0 && r->replaced == 0 && shoal) {
+        r->is_new_bucket = true;
+        compare_with_buckets(r, shoal);
+    }
 }
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */
@@ -106,12 +109,15 @@ static const char *folder_of(const char *name, char out[2 * NAMES_TEXT_SIZE]) {
 void receipt_begin_file(const struct receipt *r, struct shoal *shoal, struct receipt_file *file) {
     char folder[2 * NAMES_TEXT_SIZE];
     if (r->is_shown) {
-        file->previous = shoal_op_set_wait(shoal_stat(shoal, file->name, NULL), LOOKUP_WAIT_MS);
+        file->previous = shoal_op_set_wait(shoal_stat(shoal, file->name, NULL), STAT_WAIT_MS);
     }
     if (file->source && (r->is_shown || hint_resembles_folder(file->source, file->name))) {
         file->folder =
             shoal_list(shoal, folder_of(file->name, folder), SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
         shoal_op_set_wait(file->folder, LOOKUP_WAIT_MS);
+    }
+    if (file->previous) {
+        (void)shoal_wait(file->previous);
     }
 }
 
@@ -120,7 +126,6 @@ static void add_file(struct receipt *r, const struct receipt_file *file, const s
     const int rc = shoal_file_info(file->previous, &previous);
     pthread_mutex_lock(&r->lock);
     r->files++;
-    r->bytes += stored->size;
     if (rc == 0 && memcmp(&previous->version, &stored->version, sizeof(stored->version)) != 0) {
         add_replaced(r, file->name, &previous->version, previous->modified_ms);
     } else if (rc != SHOAL_ERR_NOT_FOUND) {
@@ -232,8 +237,7 @@ static void add_transferred(struct receipt *r, const struct transfer *t, const s
 }
 
 void receipt_end_tree(struct receipt *r, const struct transfer *t) {
-    r->files += t->progress.files;
-    r->bytes += t->progress.files_bytes;
+    r->files += t->copied;
     r->kept += t->plan.kept_existing;
     entries_finish(&r->earlier);
     for (size_t i = 0; i < t->source.count; i++) {

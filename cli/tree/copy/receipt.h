@@ -1,7 +1,7 @@
 /* The closing line of put, get, cp, mv and rm: where the data went, how many files were replaced, and how to undo that.
  *
- * The response to a change has none of these facts. Lookups for them are sent just before the change, and read after
- * it, so that they add no round trip. A fact is left out if its lookup fails, or if the change has overtaken it. */
+ * The response to a change has none of these facts. The change waits for their lookups, because a node may serve
+ * the requests of one client in any order. A fact is left out if its lookup fails, or takes too long. */
 #ifndef SHOAL_RECEIPT_H
 #define SHOAL_RECEIPT_H
 
@@ -16,7 +16,7 @@ struct receipt {
     const struct cli_args *args;
     bool is_shown; /* Otherwise it needs no lookups. */
     pthread_mutex_t lock;
-    uint64_t files, bytes;
+    uint64_t files;
     uint64_t kept;     /* by --no-clobber */
     uint64_t replaced; /* or removed */
     uint64_t unknown;  /* files that may have replaced one */
@@ -50,7 +50,7 @@ void receipt_init(struct receipt *r, const struct cli_args *args);
 /* These two enclose changes through one handle. Only the first such pair has an effect. */
 void receipt_begin_bucket(struct receipt *r, struct shoal *shoal, const char *name);
 void receipt_end_bucket(struct receipt *r, struct shoal *shoal);
-/* These two enclose the change of one file, and are thread-safe. `stored` has its size and version, or is NULL after a
+/* These two enclose the change of one file, and are thread-safe. `stored` has its version, or is NULL after a
  * failure. The second returns true if it has warned of a folder with the same name. */
 void receipt_begin_file(const struct receipt *r, struct shoal *shoal, struct receipt_file *file);
 bool receipt_end_file(struct receipt *r, struct receipt_file *file, const struct shoal_file *stored);

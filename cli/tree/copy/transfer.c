@@ -303,13 +303,55 @@ void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tr
     }
 }
 
+/* A copy within one swarm moves only references. */
+static uint64_t moved_bytes(const struct transfer *t, const struct plan_action *action) {
+    if (action->kind != ACTION_TRANSFER || t->source_side.tree->swarm == t->target_side.tree->swarm) {
+        return 0;
+    }
+    return action->entry->size;
+}
+
+/* A backup and a directory have no swarm. */
+static uint64_t shown_bytes(const struct transfer *t, const struct plan_action *action) {
+    if (action->kind == ACTION_TRANSFER && !t->source_side.tree->swarm) {
+        return action->entry->size;
+    }
+    return moved_bytes(t, action);
+}
+
+static bool shows_progress(const struct plan_action *action) {
+    const bool is_work =
+        action->kind == ACTION_TRANSFER || action->kind == ACTION_LINK || action->kind == ACTION_DELETE;
+    return is_work && !action->entry->is_directory;
+}
+
+static void begin_progress(struct transfer *t) {
+    struct progress_amount total = {0};
+    for (size_t i = 0; i < t->plan.count; i++) {
+        total.files += shows_progress(&t->plan.actions[i]);
+        total.bytes += shown_bytes(t, &t->plan.actions[i]);
+    }
+    progress_begin(&t->progress, total);
+}
+
+static void count_action(struct transfer *t, const struct plan_action *action) {
+    if (shows_progress(action) && !action->entry->run.is_counted) {
+        action->entry->run.is_counted = true;
+        progress_finish(&t->progress, (struct progress_amount){1, shown_bytes(t, action)});
+    }
+}
+
 void transfer_done(struct transfer *t, const struct plan_action *action) {
     if (action->kind == ACTION_TRANSFER || action->kind == ACTION_LINK) {
-        progress_add_file(&t->progress, action->entry->size);
+        t->copied++;
+        t->copied_bytes += action->entry->size;
         action->entry->run.is_transferred = true;
     }
     if (action->kind == ACTION_DELETE && !action->entry->is_directory) {
         t->removed++;
+    }
+    if (!t->options->dry_run) {
+        count_action(t, action);
     }
     if (t->options->verbose || t->options->dry_run) {
         print_action(t, action);
@@ -368,6 +410,7 @@ bool transfer_plan(struct transfer *t) {
         t->failed++;
     }
     if (!options->dry_run) {
+        begin_progress(t);
         return true;
     }
 
@@ -407,6 +450,7 @@ static int run_action(void *ctx, struct pool_worker *worker, void *action) {
     const struct action_runner *runner = ctx;
     struct tree_entry *entry = ((struct plan_action *)action)->entry;
     const int exit_code = runner->work(runner->ctx, worker, action);
+    count_action(runner->transfer, action);
     if (entry->state == ENTRY_VANISHED) {
         report_problem(runner->transfer, &(const struct plan_action){.kind = ACTION_SKIP, .entry = entry});
         return CLI_DONE;
@@ -416,14 +460,6 @@ static int run_action(void *ctx, struct pool_worker *worker, void *action) {
         entry->run.has_failed = true;
     }
     return exit_code;
-}
-
-/* A copy within one swarm moves only references. */
-static uint64_t moved_bytes(const struct transfer *t, const struct plan_action *action) {
-    if (action->kind != ACTION_TRANSFER || t->source_side.tree->swarm == t->target_side.tree->swarm) {
-        return 0;
-    }
-    return action->entry->size;
 }
 
 void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void *ctx) {
@@ -499,9 +535,9 @@ static void print_json_summary(const struct transfer *t) {
         }
     }
 
-    JSON_PUT(&writer, json_uint(verbs[options->plan.direction].done, t->progress.files));
+    JSON_PUT(&writer, json_uint(verbs[options->plan.direction].done, t->copied));
     json_set_gap(&writer, NULL);
-    JSON_PUT(&writer, json_uint("failed", t->failed), json_uint("size", t->progress.files_bytes),
+    JSON_PUT(&writer, json_uint("failed", t->failed), json_uint("size", t->copied_bytes),
              json_uint("already_stored", t->already_stored), json_uint("unchanged", t->plan.unchanged),
              json_uint("removed", t->removed), json_uint("skipped", t->skipped), json_uint("sent", t->sent));
     if (options->plan.keeps_newer) {
@@ -523,9 +559,9 @@ static void print_summary(const struct transfer *t) {
     const struct plan_options *options = &t->options->plan;
     char size[FORMAT_SIZE_MAX];
 
-    printf("%" PRIu64 " %s", t->progress.files, verbs[options->direction].done);
+    printf("%" PRIu64 " %s", (uint64_t)t->copied, verbs[options->direction].done);
     if (!plan_keeps_names(options) || options->skip_unchanged) {
-        format_size(t->progress.files_bytes, size);
+        format_size(t->copied_bytes, size);
         printf(", %s", size);
     }
     upload_print_savings(t->uploaded, t->already_stored, t->sent);

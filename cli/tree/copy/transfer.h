@@ -35,7 +35,8 @@ struct transfer {
     const char *from, *to; /* their roots */
     struct tree_entries source, destination;
     struct tree_plan plan;
-    struct progress progress; /* also counts the transferred files and their bytes */
+    struct progress progress;
+    atomic_uint_fast64_t copied, copied_bytes; /* of files and links */
     struct worker_pool pool;
     int interrupt_fd;
     int gave_up; /* the exit code, once the node is unreachable or the user has interrupted */

@@ -250,8 +250,8 @@ static void report_failed(const struct transfer *t) {
 }
 
 static void finish_pass(struct transfer *t, int exit_code) {
-    t->pass->counts = (struct tree_counts){.copied = t->progress.files,
-                                           .bytes = t->progress.files_bytes,
+    t->pass->counts = (struct tree_counts){.copied = t->copied,
+                                           .bytes = t->copied_bytes,
                                            .sent = t->sent,
                                            .unchanged = t->plan.unchanged,
                                            .removed = t->removed,

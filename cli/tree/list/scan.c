@@ -272,17 +272,30 @@ bool scan_compares_content(const struct tree_entry *local, const struct tree_ent
            filter_judge(filter, entry_stored_path(local), false) == FILTER_TAKEN;
 }
 
-void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct plan_options *options) {
-    for (size_t i = 0; i < local->count; i++) {
-        struct tree_entry *entry = local->all[i];
-        const struct tree_entry *other = entries_find(params->stored, entry->path, entry->is_directory);
-        if (!scan_compares_content(entry, other, params->filter, options) || other->listed.has_sse) {
-            continue;
-        }
-        if (!interrupt_came(params->interrupt_fd)) {
-            entry->has_digest = scan_digest(params->root, entry, &entry->digest);
+static bool needs_digest(const struct scan_params *params, const struct tree_entry *entry,
+                         const struct plan_options *options) {
+    const struct tree_entry *other = entries_find(params->stored, entry->path, entry->is_directory);
+    return scan_compares_content(entry, other, params->filter, options) && !other->listed.has_sse;
+}
+
+void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct plan_options *options,
+                  struct progress *progress) {
+    struct progress_amount total = {0};
+    for (size_t i = 0; progress->enabled && i < local->count; i++) {
+        if (needs_digest(params, local->all[i], options)) {
+            total.files++;
+            total.bytes += local->all[i]->size;
         }
     }
+    progress_begin(progress, total);
+    for (size_t i = 0; i < local->count; i++) {
+        struct tree_entry *entry = local->all[i];
+        if (needs_digest(params, entry, options) && !interrupt_came(params->interrupt_fd)) {
+            entry->has_digest = scan_digest(params->root, entry, &entry->digest);
+            progress_finish(progress, (struct progress_amount){1, entry->size});
+        }
+    }
+    progress_clear(progress);
 }
 
 void scan_precision(int root, const struct tree_entries *local, struct tree_entries *stored) {

@@ -2,6 +2,7 @@
 #ifndef SHOAL_SCAN_H
 #define SHOAL_SCAN_H
 
+#include "cli/term/progress.h"
 #include "cli/tree/disk/node_guard.h"
 #include "cli/tree/plan/plan.h"
 #include "cli/tree/plan/scope.h"
@@ -39,7 +40,8 @@ bool scan_digest(int root, const struct tree_entry *entry, struct digest *out); 
 bool scan_compares_content(const struct tree_entry *local, const struct tree_entry *stored, struct filter *filter,
                            const struct plan_options *options);
 /* Computes the local digests that the planner needs. A file that cannot be read gets none and counts as changed. */
-void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct plan_options *options);
+void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct plan_options *options,
+                  struct progress *progress);
 /* Measures the time unit of a native file system for the stored entries whose time is close to the local one. */
 void scan_precision(int root, const struct tree_entries *local, struct tree_entries *stored);
 

@@ -116,6 +116,7 @@ struct tree_entry {
     struct {
         struct file_stamp written; /* source: of its new copy, if that is known */
         bool is_transferred;       /* source: this file or link has been copied; its metadata may still fail */
+        bool is_counted;           /* as done, by the progress line */
         bool has_failed;           /* it still differs after the run */
         bool lacks_space;          /* source: it has failed because the destination is full */
         bool is_stale;             /* source: it or its copy has changed since the listing */

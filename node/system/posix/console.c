@@ -4,9 +4,9 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-void sys_console_size(unsigned *rows, unsigned *columns) {
+void sys_console_size(int fd, unsigned *rows, unsigned *columns) {
     struct winsize window;
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_row > 0 && window.ws_col > 0) {
+    if (ioctl(fd, TIOCGWINSZ, &window) == 0 && window.ws_row > 0 && window.ws_col > 0) {
         *rows = window.ws_row;
         *columns = window.ws_col;
     }

@@ -7,9 +7,9 @@
 
 #define SECRET_MAX 4096
 
-void sys_console_size(unsigned *rows, unsigned *columns) {
+void sys_console_size(int fd, unsigned *rows, unsigned *columns) {
     CONSOLE_SCREEN_BUFFER_INFO screen;
-    if (GetConsoleScreenBufferInfo(windows_handle(STDOUT_FILENO), &screen)) {
+    if (GetConsoleScreenBufferInfo(windows_handle(fd), &screen)) {
         *rows = (unsigned)(screen.srWindow.Bottom - screen.srWindow.Top + 1);
         *columns = (unsigned)(screen.srWindow.Right - screen.srWindow.Left + 1);
     }
