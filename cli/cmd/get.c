@@ -244,6 +244,23 @@ static int get_report(struct get *g, const struct shoal_op *op, int rc) {
     return cli_report(op, rc);
 }
 
+/* Looks up the sizes of all files, once the progress line is about to appear. Each get reports its own errors. */
+static void get_measure_series(const struct get *g) {
+    if (!g->series || g->series->total.files > 0 || !progress_is_due(g->series)) {
+        return;
+    }
+    const int count = g->args->operand_count - 1;
+    struct progress_amount total = {.files = (uint64_t)count};
+    for (int i = 0, rc = 0; i < count && !shoal_status_is_transient(rc); i++) {
+        const struct shoal_file *file;
+        struct shoal_op *op = shoal_stat(g->shoal, names_without_scheme(g->args->operands[i]), NULL);
+        rc = shoal_file_info(shoal_op_set_timeout(op, SIZE_LOOKUP_MS), &file);
+        total.bytes += rc == 0 ? file->size : 0;
+        shoal_op_free(op);
+    }
+    g->series->total = total;
+}
+
 static int get_download(struct get *g) {
     const uint8_t *bytes;
     size_t size;
@@ -254,6 +271,7 @@ static int get_download(struct get *g) {
             cli_error("%s", g->output.error);
             return CLI_FAILED;
         }
+        get_measure_series(g);
         progress_add(&g->progress, size);
         if (interrupt_came(g->interrupt_fd)) {
             return get_report(g, g->op, SHOAL_ERR_ABORTED);
@@ -311,6 +329,7 @@ static int get_into_output(struct get *g, const struct shoal_file *stored, struc
     g->progress.enabled &= !g->options.quiet;
     g->progress.done.bytes = g->progress.before.bytes = g->resumed_bytes;
     g->progress.whole = g->series;
+    get_measure_series(g);
 
     int exit_code = get_hash_partial_file(g);
     if (exit_code == CLI_DONE) {
@@ -484,27 +503,6 @@ static void get_count(const struct get *g, struct receipt *receipt) {
     }
 }
 
-/* Only a terminal needs the sizes in advance. Each get reports its own errors. */
-static void get_begin_series(const struct cli_args *args, const struct get *common, int count, struct progress *out) {
-    struct progress_amount total = {.files = (uint64_t)count};
-    const struct cli_connect_params quietly = {.quiet = true};
-    const struct shoal_file *file;
-    struct shoal *shoal;
-    progress_init(out, args->operands[args->operand_count - 1], PROGRESS_SIZE_UNKNOWN);
-    out->enabled &= count > 1 && !common->options.quiet;
-    if (!out->enabled || cli_connect(args, &quietly, common->interrupt_fd, &shoal) != CLI_DONE) {
-        return;
-    }
-    for (int i = 0, rc = 0; i < count && !shoal_status_is_transient(rc); i++) {
-        struct shoal_op *op = shoal_stat(shoal, names_without_scheme(args->operands[i]), NULL);
-        rc = shoal_file_info(shoal_op_set_timeout(op, SIZE_LOOKUP_MS), &file);
-        total.bytes += rc == 0 ? file->size : 0;
-        shoal_op_free(op);
-    }
-    shoal_close(shoal);
-    progress_begin(out, total);
-}
-
 /* As cp(1), it continues after a file that fails. `common` has the options. */
 static int get_files(struct cli_args *args, const struct get *common) {
     const int count = MAX(args->operand_count - 1, 1);
@@ -513,7 +511,8 @@ static int get_files(struct cli_args *args, const struct get *common) {
     struct get g = *common;
     struct progress series;
     receipt_init(&receipt, args);
-    get_begin_series(args, common, count, &series);
+    progress_init(&series, args->operands[args->operand_count - 1], PROGRESS_SIZE_UNKNOWN);
+    series.enabled &= count > 1 && !common->options.quiet;
     for (int i = 0; i < count; i++) {
         if (interrupt_came(common->interrupt_fd)) {
             return CLI_FAILED;

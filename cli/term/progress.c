@@ -19,6 +19,7 @@
 #define PROGRESS_NAME_WIDTH 32
 #define FILE_COST_BYTES 32768 /* A file takes about as long as this many further bytes. */
 #define LEFT_S_MAX (1000 * 3600)
+#define PROGRESS_LINE_SIZE 256
 #define PART_SIZE 64
 
 /* In the order of the line. */
@@ -95,7 +96,7 @@ static size_t join_parts(char parts[PARTS][PART_SIZE], char out[PROGRESS_LINE_SI
 }
 
 /* A line that wraps could not be erased. */
-void progress_format(const struct progress *p, uint64_t now_ms, unsigned columns, char out[PROGRESS_LINE_SIZE]) {
+static void format_line(const struct progress *p, uint64_t now_ms, unsigned columns, char out[PROGRESS_LINE_SIZE]) {
     static const enum line_part expendable[PARTS] = {PART_NAME,  PART_RATE, PART_FILES,
                                                      PART_BYTES, PART_LEFT, PART_SHARE};
     char parts[PARTS][PART_SIZE] = {0};
@@ -110,15 +111,19 @@ static bool can_write(void) {
     return poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, 0) != 0;
 }
 
+bool progress_is_due(const struct progress *p) {
+    return p->enabled && sys_monotonic_ms() - p->started_ms >= PROGRESS_FIRST_MS;
+}
+
 static void show_if_due(struct progress *p) {
     char line[PROGRESS_LINE_SIZE];
     unsigned rows, columns = 80;
-    const uint64_t now_ms = p->enabled ? sys_monotonic_ms() : p->started_ms;
-    if (now_ms - p->started_ms < PROGRESS_FIRST_MS || now_ms - p->shown_ms < PROGRESS_EVERY_MS || !can_write()) {
+    const uint64_t now_ms = sys_monotonic_ms();
+    if (!progress_is_due(p) || now_ms - p->shown_ms < PROGRESS_EVERY_MS || !can_write()) {
         return;
     }
     sys_console_size(STDERR_FILENO, &rows, &columns);
-    progress_format(p, now_ms, columns, line);
+    format_line(p, now_ms, columns, line);
     fprintf(stderr, "\r\033[K%s", line);
     fflush(stderr);
     p->visible = true;

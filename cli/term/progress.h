@@ -7,7 +7,6 @@
 #include <stdint.h>
 
 #define PROGRESS_SIZE_UNKNOWN UINT64_MAX
-#define PROGRESS_LINE_SIZE 256
 
 struct progress_amount {
     uint64_t files, bytes;
@@ -37,9 +36,7 @@ void progress_set_rest(struct progress *p, struct progress_amount rest);
 void progress_add(struct progress *p, uint64_t bytes);
 /* Counts files as done, whatever their outcome. Their size replaces the bytes that this thread has added for them. */
 void progress_finish(struct progress *p, struct progress_amount amount);
-void progress_clear(struct progress *p); /* erases the line */
-
-/* The line has fewer than `columns` characters. `p` is locked, or has one thread. */
-void progress_format(const struct progress *p, uint64_t now_ms, unsigned columns, char out[PROGRESS_LINE_SIZE]);
+bool progress_is_due(const struct progress *p); /* whether the line is shown by now */
+void progress_clear(struct progress *p);        /* erases the line */
 
 #endif

@@ -23,16 +23,18 @@ static void put_text(struct buf *line, const char *text) {
 /* Percent-encodes every byte that could end the word or the line, or control a terminal. */
 static void put_word(struct buf *line, const char *text, size_t size) {
     put_text(line, size == 0 ? " -" : " ");
-    for (size_t i = 0; i < size && i < WORD_MAX; i++) {
-        const unsigned char byte = (unsigned char)text[i];
+    size_t start = 0, end = 0;
+    for (; end < size && end < WORD_MAX; end++) {
+        const unsigned char byte = (unsigned char)text[end];
         char escape[sizeof("%00")];
-        if (byte > ' ' && byte < 0x7f) {
-            buf_append(line, &byte, 1);
-        } else {
+        if (byte <= ' ' || byte >= 0x7f) {
             (void)snprintf(escape, sizeof(escape), "%%%02X", byte);
+            buf_append(line, text + start, end - start);
             put_text(line, escape);
+            start = end + 1;
         }
     }
+    buf_append(line, text + start, end - start);
 }
 
 void http_log_request(const struct http_options *options, struct http_request *request,
