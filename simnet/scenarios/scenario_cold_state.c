@@ -14,6 +14,8 @@
 #define WAIT_MAX_MS 3000 /* one attempt of a request */
 #define PAUSE_MS 5000
 #define BURST 300
+#define CHUNKS 1500
+#define CHUNK_READ_US 200000 /* The audit of all chunks then takes about five seconds. */
 
 /* Keeps WRITERS puts under way, and returns the longest that one has taken. */
 static uint64_t put_many(struct raw_client *c, unsigned count, size_t size) {
@@ -108,6 +110,54 @@ void scenario_warm_burst(struct script *s) {
     const uint64_t longest_ms = put_many(c, BURST / 3, SMALL_SIZE);
     script_expect(s, longest_ms < PAUSE_MS / 2, "the puts of a warm node wait %" PRIu64 " ms for its state",
                   longest_ms);
+    raw_close(c);
+    fixture_abandon(d);
+}
+
+static void put_for(struct raw_client *c, uint64_t ms) {
+    struct sim_fixture *d = c->sim_fixture;
+    const uint64_t until_us = sim_now_us(d->stage.swarm.sim) + ms * SIM_MS;
+    while (!d->script->failed && sim_now_us(d->stage.swarm.sim) < until_us) {
+        (void)put_many(c, 1, SMALL_SIZE);
+        fixture_run_for(d, 20);
+    }
+}
+
+/* The request itself makes the audit urgent, as that of a leader does. */
+static bool is_audited(struct sim_fixture *d) {
+    if (d->script->failed) {
+        return false;
+    }
+    struct chunks *chunks = (struct chunks *)(uintptr_t)node_chunks(node_at(d, 1));
+    return chunks_complete(chunks, 1, 0) && chunks_complete(chunks, 2, 0);
+}
+
+static struct raw_client *restart_for_audit(struct raw_client *c, uint8_t session) {
+    struct sim_fixture *d = c->sim_fixture;
+    raw_close(c);
+    fixture_stop(d, 1);
+    fixture_start(d, 1);
+    script_require(d->script, fixture_ready(d, 1, 60000), "the node serves");
+    return raw_connect(d, 1, session);
+}
+
+void scenario_cold_audit(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1, .bits = 1, .replicas = 1});
+    struct raw_client *c = raw_connect(d, 1, 1);
+    (void)put_many(c, CHUNKS, CHUNKED_SIZE);
+    fixture_run_for(d, PAUSE_MS);
+    if (!s->failed) {
+        sim_disk_cold_reads(fixture_host(d, 1), CHUNK_READ_US);
+    }
+    c = restart_for_audit(c, 2);
+    put_for(c, 7000);
+    script_expect(s, !is_audited(d), "the audit has not yielded to the clients");
+    put_for(c, 4000);
+    script_expect(s, is_audited(d), "an audit that is awaited has yielded");
+
+    c = restart_for_audit(c, 3);
+    put_for(c, 30000);
+    script_expect(s, is_audited(d), "the clients starve the audit");
     raw_close(c);
     fixture_abandon(d);
 }
