@@ -35,7 +35,7 @@ bool warm_continues(struct warmer *w) {
     if (atomic_load(&w->stops) || (w->until_ms != 0 && now_ms >= w->until_ms)) {
         return false;
     }
-    if (w->yields && now_ms - w->rested_ms >= TURN_MS) {
+    if (atomic_load(&w->yields) && now_ms - w->rested_ms >= TURN_MS) {
         (void)nanosleep(&(const struct timespec){.tv_nsec = TURN_MS * NS_PER_MS}, NULL);
         w->rested_ms = sys_monotonic_ms();
     }

@@ -16,9 +16,10 @@
 struct warmer {
     uint64_t taken_bytes;
     uint64_t until_ms; /* of sys_monotonic_ms(); 0: no limit */
-    bool yields;       /* clients use the disk, so it rests for half of the time */
     uint64_t rested_ms;
-    atomic_bool stops; /* Any thread may set it. */
+    /* Any thread may set these: */
+    atomic_bool yields; /* other work waits for the disk, and gets half of its time */
+    atomic_bool stops;
 };
 
 /* The bytes that a node may add to the page cache now, after it has added `taken_bytes`. */

@@ -562,7 +562,6 @@ static void checker_main(void *disk) {
     struct disk *d = disk;
     sys_thread_set_name("shoal-checker");
     d->warmer.until_ms = 0;
-    d->warmer.yields = true;
     while (disk_checking(d) && !atomic_load(&d->warmer.stops)) {
         int rc = store_check_slice(d->stores[DISK_META]);
         if (rc == ERR_CORRUPT) {

@@ -93,6 +93,7 @@ void op_begins(struct disk *d, struct disk_op *op, int env) {
     op->disk = d;
     op->env = env;
     d->unfinished++;
+    atomic_store_explicit(&d->warmer.yields, true, memory_order_relaxed);
     if (env == DISK_ENVS) {
         return;
     }
@@ -103,6 +104,7 @@ void op_ends(struct disk_op *op) {
     struct disk *d = op->disk;
     CHECK(d->unfinished > 0);
     d->unfinished--;
+    atomic_store_explicit(&d->warmer.yields, d->unfinished > 0, memory_order_relaxed);
     if (op->env != DISK_ENVS) {
         disk_waits_end(&d->waits[op->env], op->kind == OP_POOL, uv_now(d->loop));
     }

@@ -65,6 +65,10 @@ static inline void mark(uint8_t *bits, uint64_t page) {
     bits[page / 8] |= (uint8_t)(1u << page % 8);
 }
 
+static inline void unmark(uint8_t *bits, uint64_t page) {
+    bits[page / 8] &= (uint8_t) ~(1u << page % 8);
+}
+
 static inline bool is_marked(const uint8_t *bits, uint64_t page) {
     return bits[page / 8] & (1u << page % 8);
 }

@@ -566,7 +566,7 @@ static void check_page(struct page_tree *t, uint64_t number, unsigned depth, str
     /* A corrupt header may lead to an intact page. Its own table, or the search for unclaimed leaves, must find it. */
     const bool may_be_misled = depth == 1 || (h.kind == KIND_LEAF && depth < t->head.depth);
     if (fault && claimed && may_be_misled && t->name.size > 0 && w->used) {
-        w->used[number / 8] &= (uint8_t) ~(1u << number % 8);
+        unmark(w->used, number);
     }
     if (fault) {
         report_page_fault(w, number, fault);

@@ -14,7 +14,7 @@
 struct check_ahead {
     struct map_read read;
     uint32_t page_size;
-    uint8_t *noted; /* bitmap of the pages that the last dry run has missed */
+    uint8_t *noted; /* bitmap of the pages that a dry run has missed, and the check has not reached */
     uint64_t page_count;
     bool evicts;        /* the rest of the trees did not fit */
     uint64_t last_page; /* to be evicted when the check turns to another; 0: none */
