@@ -138,7 +138,7 @@ TARGETS = {
     "Restarts": [  # with release 0.8.0 as the baseline
         Target("restart-check", "Start and check, s", "shoal", "<=", 4, base_row="Plain read of the state, s"),
         Target("restart-replica", "From the start to a new replica's first data, s", "shoal", "<=", 0.25, "old"),
-        Target("restart-puts", "Puts for a busy second", "shoal", ">=", 5, "old"),
+        Target("restart-puts", "Puts for a busy second, with the start", "shoal", ">=", 5, "old"),
         Target("restart-puts", "Failed puts", "shoal", "<=", 0),
         Target("restart-large", "Large put, MB/s", "shoal", ">=", 2.5, "old"),
     ],
@@ -201,7 +201,8 @@ def case_table(samples: Samples, case: str, omitted: tuple[str, ...] = (), shows
     systems = [name for name in CASES[case].systems if any(name in row for row in samples[case].values())]
     titles = [row for row in samples[case] if not any(phrase in row.lower() for phrase in omitted)]
     rows = [[row, *(cell(samples[case][row].get(name, []), shows_spread) for name in systems)] for row in titles]
-    return markdown([CASES[case].title, *(SYSTEMS[name].title for name in systems)], rows)
+    head = [CASES[case].title, *(SYSTEMS[name].title for name in systems)]
+    return markdown(head, [row for row in rows if any(row[1:])])
 
 
 def result(samples: Samples, target: Target) -> float | None:

@@ -14,7 +14,8 @@ VALUE_SIZE = 100
 MILLION_NAMES, NAMES = DataSet(1_000_000, VALUE_SIZE), DataSet(100_000, VALUE_SIZE)
 CHUNKS = DataSet(120_000, 33_000)  # Each is just too large for the row of its name.
 PUTS = 3000
-CHECK_SAMPLE_S = 10
+FILE_MIB = 256
+CHECK_SAMPLE_S = 6
 CHECK_MAX_S = 60
 CHECK_POLL_S = 0.02
 
@@ -91,13 +92,13 @@ def new_replica(system: System, plan: Plan) -> Rows:
 
 
 def small_puts(system: System, plan: Plan) -> Rows:
-    """The puts end after SCATTER_S at the latest. The busy time includes the work that follows the responses."""
+    """The puts end after SCATTER_S at the latest. The busy time includes the start, and the work after the responses."""
     run_and_halt(system, signal.SIGTERM)
-    yield "Start, s", timed(system.resume)
     before = system.disks[0].counts()
+    yield "Start, s", timed(system.resume)
     result = system.scatter(PUTS, VALUE_SIZE)
     after = disks.settled_counts(system)[0]
-    yield "Puts for a busy second", (result["requests"] - result["failed"]) / (after["busy_s"] - before["busy_s"])
+    yield "Puts for a busy second, with the start", (result["requests"] - result["failed"]) / (after["busy_s"] - before["busy_s"])
     yield "Puts/s", result["per_second"]
     yield "p99 in ms", result["p99_ms"]
     yield "Failed puts", result["failed"]
@@ -105,7 +106,7 @@ def small_puts(system: System, plan: Plan) -> Rows:
 
 
 def large_put(system: System, plan: Plan) -> Rows:
-    file = random_bytes(system.folder / "scattered", plan.scaled(disks.FILE_MIB) * MIB)
+    file = random_bytes(system.folder / "scattered", plan.scaled(FILE_MIB) * MIB)
     run_and_halt(system, signal.SIGTERM)
     yield "Start, s", timed(system.resume)
     before = system.disks[0].counts()

@@ -24,7 +24,7 @@ S3_URL = f"http://127.0.0.1:{S3_PORT}"
 NODE_PORT, LINK_PORT = 7440, 7441
 ALIAS = "192.0.2.1"  # of the loopback interface; in a container, MinIO refuses peers at 127.0.0.1
 START_LIMIT_S = 120
-SCATTER_S, BULK_S = 20, 3600
+SCATTER_S, BULK_S = 12, 3600
 NODES = (1, 2, 3)
 
 
