@@ -393,7 +393,8 @@ static struct arrival *arrival_new(struct chunks *c, const struct store_request 
 
 void store_chunk_as(struct chunks *c, const struct store_request *request, store_chunk_cb *cb, void *ctx) {
     struct arrival *a = arrival_new(c, request, cb, ctx);
-    timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock) + ARRIVAL_WAIT_MS);
+    timer_start(c->params.timers, &a->timer,
+                clock_now_ms(c->params.clock) + groups_timeout_ms(c->params.groups, a->group, ARRIVAL_WAIT_MS));
     read_reference(a);
 }
 

@@ -203,8 +203,9 @@ static uint64_t send_without_bytes(const struct chunk_write *c, struct copy *cop
     memcpy(request.version, c->version.bytes, sizeof(request.version));
     buf_init(&body, PEER_BODY_MAX);
     chunk_put_encode(&request, &body);
-    const uint64_t id = peers_request(c->chunks->params.peers, copy->node, LANE_CONTROL, OP_CHUNK_PUT, &body,
-                                      WRITE_FORWARD_MS, cb, copy);
+    const uint64_t id =
+        peers_request(c->chunks->params.peers, copy->node, LANE_CONTROL, OP_CHUNK_PUT, &body,
+                      groups_timeout_ms(c->chunks->params.groups, c->group, WRITE_FORWARD_MS), cb, copy);
     buf_release(&body);
     return id;
 }
@@ -374,14 +375,15 @@ uint64_t chunk_put_send(struct chunks *c, uint32_t node, struct chunk_put_reques
                         peers_reply_cb *cb, void *ctx) {
     struct buf body;
     uint64_t id;
+    const uint64_t timeout_ms = groups_timeout_ms(c->params.groups, request.group, CHUNKS_ATTEMPT_MS);
     buf_init(&body, PEER_BODY_MAX);
     if (bytes) {
         request.size = bytes->size;
         const size_t at = chunk_put_encode_apart(&request, &body);
-        id = peers_request_blob(c->params.peers, node, OP_CHUNK_PUT, &body, bytes, at, CHUNKS_ATTEMPT_MS, cb, ctx);
+        id = peers_request_blob(c->params.peers, node, OP_CHUNK_PUT, &body, bytes, at, timeout_ms, cb, ctx);
     } else {
         chunk_put_encode(&request, &body);
-        id = peers_request(c->params.peers, node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS, cb, ctx);
+        id = peers_request(c->params.peers, node, LANE_BULK, OP_CHUNK_PUT, &body, timeout_ms, cb, ctx);
     }
     buf_release(&body);
     return id;

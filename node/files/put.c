@@ -250,7 +250,8 @@ static void put_fire(struct timer *t) {
         /* Time spent waiting for the client's bytes must not count as a stall of the swarm. */
         put_progress(p);
     }
-    if (now > p->writer.progress_ms + FILES_TIMEOUT_MS + FILES_WATCH_MS) {
+    if (now >
+        p->writer.progress_ms + groups_timeout_ms(f->params.groups, GROUPS_ANY, FILES_TIMEOUT_MS) + FILES_WATCH_MS) {
         put_time_out(p);
         return;
     }

@@ -169,6 +169,12 @@ void groups_update_required_peers(struct groups *g);
  * unreachable, and sends no Raft messages. */
 bool groups_disk_stuck(const struct groups *g);
 enum disk_state groups_disk_state(const struct groups *g);
+void groups_review_disk(struct groups *g);       /* Call it about once a second. */
+uint32_t groups_sync_ms(const struct groups *g); /* See struct peer_ping. */
+/* Extends the timeout of a request that waits for a commit in the group, if a voter has a slow disk (I14). With
+ * GROUPS_ANY, the slowest reachable node counts. */
+#define GROUPS_ANY UINT32_MAX
+uint64_t groups_timeout_ms(const struct groups *g, uint32_t group, uint64_t usual_ms);
 /* Returns whether local free space is low, or several peers report a full disk. */
 bool groups_free_space_low(const struct groups *g);
 /* Returns whether this node leads the group, and its disk or its quorum has space only for commands that free some. */

@@ -16,6 +16,7 @@
 #include "node/groups/groups.h"
 #include "node/machine/snapshot.h"
 #include "node/groups/storage/backlog_rows_internal.h"
+#include "node/groups/storage/disk_speed_internal.h"
 #include "node/groups/storage/journal.h"
 #include "node/groups/storage/rows.h"
 #include "node/groups/recovery/state_view_internal.h"
@@ -416,6 +417,7 @@ struct groups {
     struct group_disk *disks;  /* Indexed by group. */
     uint32_t states_changed;   /* Counts the finished jobs that have replaced or wiped a state. */
     struct watch watches[WATCHES];
+    struct disk_record speed;
     TAILQ_HEAD(, replica_query) requests;
 
     /* replica.c */
@@ -854,6 +856,7 @@ void liveness_wanted(struct replica *r);
 
 /* log_writer.c */
 void log_writer_flush(struct groups *g);
+void log_writer_probe(struct groups *g); /* Writes a record without content. */
 
 /* inquiry.c: confirms one node's report with other nodes. A replica runs one inquiry at a time. A report that arrives
  * meanwhile gets ERR_BUSY or is ignored, and its sender repeats it. */

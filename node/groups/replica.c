@@ -263,6 +263,10 @@ int replica_step(struct replica *r, struct raft_event *event) {
      * time. */
     event->now_ms = clock_exact_us(g->params.clock) / 1000;
     event->random = random_u64(g->params.random);
+    if (peers_slowest_sync_ms(g->params.peers) > 0) {
+        event->sync_ms = disk_speed_of_quorum(g, r->group);
+        event->is_slow = balance_is_slow(r, g->self);
+    }
     if (event->kind == RAFT_EV_MESSAGE && event->message->kind == RAFT_TIMEOUT_NOW) {
         r->handed_over = true;
         g->balance.takeover_until_ms = event->now_ms + GROUPS_TAKEOVER_MS;

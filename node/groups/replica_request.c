@@ -27,7 +27,8 @@ uint64_t replica_query_send(struct groups *g, uint32_t node, enum peer_op op, co
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     replica_request_encode(req, &body);
-    uint64_t request = peers_request(g->params.peers, node, LANE_CONTROL, op, &body, timeout_ms, cb, ctx);
+    uint64_t request = peers_request(g->params.peers, node, LANE_CONTROL, op, &body,
+                                     groups_timeout_ms(g, GROUPS_ANY, timeout_ms), cb, ctx);
     buf_release(&body);
     return request;
 }

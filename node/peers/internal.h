@@ -388,6 +388,7 @@ struct peers {
     uint64_t pinged_ms;   /* time of the last round of pings */
     uint32_t late_ms;     /* largest recent delay of this node's own pings */
     uint32_t extra_ms;    /* the resulting extension of the timeout; see peers_late_ms */
+    uint32_t slowest_sync_ms;
     struct {
         uint64_t due_ms; /* of the next measurement */
         uint32_t majority_ms;
@@ -425,7 +426,6 @@ const struct member *peers_member(const struct peers *p, uint32_t node);
 uint64_t peer_timeout_ms(const struct peer *peer); /* the liveness timeout */
 uint32_t peer_extra_ms(const struct peer *peer);   /* the part of that timeout that is due to recent delays */
 bool peers_is_overdue(const struct peers *p);      /* whether a long stall has delayed the next round of pings */
-bool peers_reads_delayed(const struct peers *p);   /* whether messages may still be waiting after such a stall */
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* updates the delay estimate */
 void peers_ping_now(struct peers *p);      /* on an idle node, starts the next round of pings at once */
 void peers_note_activity(struct peers *p); /* notes activity, which restores the fast ping interval */

@@ -114,7 +114,8 @@ static void ping_fire(struct timer *timer) {
     round.spares_idle = majority && peers_has_feature(p, FEATURE_NEIGHBOURS);
     /* The two times are equal if this node was unfit in the previous round, and so sent no pings. */
     round.is_urgent = p->unfit_ms == p->pinged_ms || round.ping.disk != p->last_ping.disk ||
-                      round.ping.fork != p->last_ping.fork || reach_lists_differ(&round.ping, &p->last_ping);
+                      round.ping.fork != p->last_ping.fork || round.ping.sync_ms != p->last_ping.sync_ms ||
+                      reach_lists_differ(&round.ping, &p->last_ping);
     round.has_new_figures = pruning_figures_differ(&round.ping, &p->last_ping);
     pruning_begin_round(p, fit);
     if (!fit) {
@@ -124,6 +125,7 @@ static void ping_fire(struct timer *timer) {
     peer_note_pause(&p->late_ms, p->pinged_ms != 0 ? now - p->pinged_ms : 0, usual_ms);
     p->pinged_ms = now;
     p->extra_ms = 0;
+    p->slowest_sync_ms = round.ping.sync_ms;
     HASH_ITER(hh, p->peers, peer, next) {
         pruning_tick(peer, &round.ping);
         if (peer->distant) {
@@ -141,6 +143,9 @@ static void ping_fire(struct timer *timer) {
         if (peer->alive) {
             const uint32_t extra_ms = peer_extra_ms(peer);
             p->extra_ms = MAX(p->extra_ms, extra_ms);
+        }
+        if (peer->alive && peer->ping.disk != DISK_HUNG) {
+            p->slowest_sync_ms = MAX(p->slowest_sync_ms, peer->ping.sync_ms);
         }
     }
 
@@ -378,6 +383,18 @@ bool peers_only_timed_out(const struct peers *p, uint32_t node) {
 
 uint32_t peers_late_ms(const struct peers *p) {
     return p->extra_ms;
+}
+
+uint32_t peers_sync_ms(const struct peers *p, uint32_t node) {
+    if (node == p->self) {
+        return p->last_ping.sync_ms;
+    }
+    const struct peer *peer = peer_find(p, node);
+    return peer ? peer->ping.sync_ms : 0;
+}
+
+uint32_t peers_slowest_sync_ms(const struct peers *p) {
+    return p->slowest_sync_ms;
 }
 
 uint32_t peers_ahead(const struct peers *p, uint64_t epoch, uint64_t ms) {

@@ -10,6 +10,7 @@
 #include "crypto/minmax.h"
 
 #define RANKS_PER_TIMEOUT 8         /* voters that can campaign in turn within an election timeout */
+#define SYNCS_PER_ELECTION 5        /* two votes in turn, each behind a write in progress, and a margin */
 #define EARLY_RETRIES_PER_TIMEOUT 4 /* the first pre-vote is repeated after this fraction of one */
 
 uint64_t raft_ms_since(const struct raft *r, uint64_t then_ms) {
@@ -40,8 +41,8 @@ void raft_draw_timeout(struct raft *r) {
     uint64_t span = r->timing.election_max_ms - r->timing.election_min_ms;
     CHECK(span > 0);
     r->election_ms = r->now_ms + r->timing.election_min_ms + r->random % span;
-    if (r->missing != RAFT_INTACT) {
-        r->election_ms += span; /* replicas with intact state campaign first */
+    if (r->missing != RAFT_INTACT || r->is_slow) {
+        r->election_ms += span; /* replicas with intact state and a fast disk campaign first */
     }
     if (r->nodes) {
         r->election_ms += raft_nodes_late_ms(r->nodes);
@@ -74,10 +75,13 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, uint32
     raft_draw_timeout(r);
 }
 
-/* Counts the reachable voters that campaign before this one. A replica with missing state ranks after all others. */
+/* Counts the reachable voters that campaign before this one. One with missing state or a slow disk ranks last. */
 static uint64_t rank_of(const struct raft *r) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     uint64_t rank = r->missing != RAFT_INTACT ? config->count : 0;
+    if (r->is_slow) {
+        rank += RANKS_PER_TIMEOUT; /* the others may have to repeat their pre-votes */
+    }
     for (uint32_t i = 0; i < config->count && config->replicas[i].id != r->self; i++) {
         const struct raft_replica *row = &config->replicas[i];
         if (raft_config_voter(config, row->id) && raft_nodes_alive(r->nodes, row->node)) {
@@ -175,13 +179,22 @@ static void draw_early_retry(struct raft *r) {
     }
 }
 
+/* On slow disks, the votes of this term may still be on their way. A new term would void them, and be no faster. */
+static bool election_is_pending(const struct raft *r) {
+    if (r->role == RAFT_CANDIDATE && !r->votes_requested) {
+        return true;
+    }
+    const uint64_t election_ms = SYNCS_PER_ELECTION * (uint64_t)r->sync_ms;
+    return r->leader == 0 && r->voted_ms != 0 && raft_ms_since(r, r->voted_ms) < election_ms;
+}
+
 int raft_campaign(struct raft *r, struct raft_update *out) {
     CHECK(r->role != RAFT_LEADER);
     if (!raft_may_campaign(r)) {
         return 0;
     }
-    if (r->role == RAFT_CANDIDATE && !r->votes_requested) {
-        raft_draw_timeout(r); /* the last candidacy is not durable yet, and another would be no faster */
+    if (election_is_pending(r)) {
+        raft_draw_timeout(r);
         return 0;
     }
 

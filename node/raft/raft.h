@@ -211,6 +211,10 @@ struct raft_event {
     enum raft_event_kind kind;
     uint64_t now_ms;
     uint64_t random; /* fresh random bits */
+    /* The time of a write to the log on the fastest reachable quorum, or 0 if raft_timing covers it. Like the next
+     * field, it only postpones elections and the end of a transfer. */
+    uint32_t sync_ms;
+    bool is_slow; /* other voters have much faster disks */
     union {
         struct raft_message *message;
         struct {

@@ -189,6 +189,8 @@ struct raft {
     const struct raft_nodes *nodes;
     bool stays_joint;
     uint8_t missing;      /* of enum raft_missing */
+    bool is_slow;         /* from the current event */
+    uint32_t sync_ms;     /* likewise */
     uint64_t leave_index; /* of the joint configuration that may be left */
     uint64_t tombstoned;  /* id of a tombstoned replica, or 0 */
     enum raft_role role;
@@ -212,6 +214,7 @@ struct raft {
     bool transferring;       /* CANDIDATE: the leader requested this election */
     uint32_t early_retry_ms; /* shortened delay until the next pre-vote; 0: the usual timeout */
     uint64_t election_ms;    /* when to campaign */
+    uint64_t voted_ms;       /* when the term or the vote last changed; 0: not since the start */
     /*
      * Time of the leader's last message, or of the restart. No vote or pre-vote is granted for a while after it. 0: the
      * leader has stepped down.
@@ -231,9 +234,9 @@ struct raft {
     uint64_t lease_round_ms;   /* when that round began */
     uint64_t lease_ms;         /* when the lease expires */
     bool lease_void;           /* no lease for the rest of this term, after RAFT_TIMEOUT_NOW */
-    uint64_t transfer_to;      /* target of a leadership transfer, or 0 */
-    uint64_t transfer_ms;      /* the transfer's deadline */
     bool transfer_sent;
+    uint64_t transfer_to; /* target of a leadership transfer, or 0 */
+    uint64_t transfer_ms; /* the transfer's deadline */
     uint64_t pending_bytes;
     struct raft_reads reads;
 

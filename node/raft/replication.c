@@ -369,7 +369,7 @@ int raft_on_transfer(struct raft *r, uint64_t to) {
         return ERR_INVALID;
     }
     r->transfer_to = to;
-    r->transfer_ms = r->now_ms + r->timing.election_max_ms;
+    r->transfer_ms = r->now_ms + r->timing.election_max_ms + 2 * (uint64_t)r->sync_ms; /* the target must catch up */
     r->transfer_sent = false;
     return 0;
 }

@@ -337,6 +337,8 @@ static void step_begin(struct raft *r, const struct raft_event *event, struct ra
         r->now_ms = event->now_ms;
     }
     r->random = event->random;
+    r->sync_ms = event->sync_ms;
+    r->is_slow = event->is_slow;
     memset(&r->change, 0, sizeof(r->change));
     r->change.role_before = r->role;
     out->commit = r->commit;
@@ -353,6 +355,7 @@ static int gather_durable(struct raft *r, struct raft_update *out) {
     out->install = r->change.install;
     if (r->change.hard) {
         r->durable.hard_seq = seq;
+        r->voted_ms = r->now_ms;
     }
     if (r->change.install) {
         r->install_seq = seq;

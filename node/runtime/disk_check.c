@@ -151,6 +151,7 @@ void disks_check(struct node *n) {
         disk_allow_heads(n->params.disk);
     }
     roster_follow_disk(n->roster);
+    groups_review_disk(n->groups);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         note_hung(n, env);
         note_lost(n, env);

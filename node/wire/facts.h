@@ -52,7 +52,7 @@
     X(HOST_TOLERANCE, "if `value` is 1, the swarm survives the loss of any host; `text` states that")              \
     X(KERNEL, "`value` identifies the running kernel of `node`")                                                   \
     X(SHARED_KERNEL, "`node` and member `other` count as separate hosts, but run on one kernel")                   \
-    X(SLOW_DISK, "a commit of chunks takes `node` about `value` ms")                                               \
+    X(SLOW_DISK, "a commit of chunks or of the log takes `node` about `value` ms")                                 \
     X(REPAIR, "`node` has about `value` bytes left to fetch, and fetches `other` a second")                        \
     X(REBUILD_PAUSED, "`node` has paused the rebuild of `value` arcs, to leave space for clients")                 \
     X(NO_REBUILD, "`node` would lack `value` bytes without the host of member `other`; `text` states that")        \

@@ -104,6 +104,8 @@ enum peer_kind {
         PEER_KINDS
 };
 
+#define PEER_SYNC_MS_MAX 10000
+
 /* Liveness and load. */
 struct peer_ping {
     uint64_t epoch;
@@ -128,6 +130,7 @@ struct peer_ping {
     bool has_slow_disk;    /* the sender's commits of chunks are slow; needs FEATURE_SLOW_DISKS */
     uint64_t usable_bytes; /* of chunks that still fit there; 0: none, or unknown; needs FEATURE_RECODING */
     enum fork_mark fork;   /* FORK_SUSPENDED and FORK_YIELDED suspend the receiver too; needs FEATURE_RIVALS */
+    uint32_t sync_ms;      /* that a write to the sender's log lately took; 0: it is fast; needs FEATURE_SYNC_TIMES */
 };
 struct peer_usage {
     uint32_t node;

@@ -100,6 +100,7 @@
     X(VERDICTS, 14, "reporting a lost chunk beside its last shard")        \
     X(CHUNK_RANGES, 14, "reading a part of a chunk from another node")     \
     X(ACCEPTED_LOSSES, 14, "reading the accepted losses of a bucket")      \
+    X(SYNC_TIMES, 15, "timeouts that follow slow disks")                   \
     X(ABSENCES, 15, "keeping the replicas of a node that is out")
 
 enum feature {

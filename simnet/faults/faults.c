@@ -86,6 +86,10 @@ void fault_end(struct plan_fault *f) {
         f->slow_envs = 0;
         fault_set_pace(f->plan);
     }
+    if (f->slow_hosts != 0) {
+        f->slow_hosts = 0;
+        fault_set_syncs(f->plan);
+    }
     if (f->slowness != 0) {
         f->slowness = 0;
         fault_set_speed(f->plan);

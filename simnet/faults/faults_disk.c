@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/store/disk_budget.h"
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/copies.h"
@@ -11,6 +12,9 @@
 #include "simnet/world/sim.h"
 
 #define FAULT_HANG_US_MAX (15 * SIM_SECOND)
+#define FAULT_SYNC_US_MAX (4 * SIM_SECOND)
+#define FAULT_SEEK_US (10 * SIM_MS)
+#define FAULT_COLD_PAGES_MAX 4096
 #define FAULT_INLINE 32768
 #define FAULT_ROT_MAX 8 /* Most chunks that one fault corrupts. */
 #define FAULT_LEVELS 4  /* The levels of disk_budget.h at which chunks, file growth, names and logs stop. */
@@ -82,6 +86,32 @@ void begin_slow_disk(struct plan_fault *f) {
     f->everywhere = prng_chance(&f->prng, 400000);
     fault_set_pace(f->plan);
     describe_pace(f);
+}
+
+/* Sets the time of each host's syncs to the longest among the active faults on it. */
+void fault_set_syncs(struct plan *p) {
+    for (uint32_t number = 1; number <= p->swarm->count; number++) {
+        uint64_t sync_us = 0;
+        for (const struct plan_fault *f = p->faults; f < p->faults + PLAN_ACTIVE_MAX; f++) {
+            sync_us = MAX(sync_us, f->slow_hosts >> number % 64 & 1 ? f->sync_us : 0);
+        }
+        sim_disk_slow_syncs(plan_host(p, number), sync_us);
+    }
+}
+
+void begin_slow_syncs(struct plan_fault *f) {
+    f->slow_hosts = prng_chance(&f->prng, 400000) ? UINT64_MAX : prng_u64(&f->prng) | UINT64_C(1) << f->host % 64;
+    f->sync_us = prng_range(&f->prng, 100 * SIM_MS, FAULT_SYNC_US_MAX);
+    fault_set_syncs(f->plan);
+    plan_describe(f, "%" PRIu64 " ms on the hosts %#" PRIx64, f->sync_us / SIM_MS, f->slow_hosts);
+}
+
+/* It lasts until everything is healed. */
+void begin_cold_state(struct plan_fault *f) {
+    const uint32_t pages = (uint32_t)prng_range(&f->prng, 1, FAULT_COLD_PAGES_MAX);
+    sim_disk_cold_state(plan_host(f->plan, f->host), FAULT_SEEK_US, pages);
+    plan_describe(f, "node %" PRIu32 ", %" PRIu32 " pages", f->host, pages);
+    f->until_us = 0;
 }
 
 /*

@@ -54,6 +54,9 @@ static void step_host(const struct lasting_fault *f) {
     case LASTING_HUNG_READS:
         sim_disk_hang_reads(n->host, DISK_CHUNKS, until_us);
         break;
+    case LASTING_CRAWLING_DISK:
+        sim_disk_slow_syncs(n->host, severity(f, 11 * SIM_SECOND, 20 * SIM_SECOND));
+        break;
     case LASTING_FAILING_COMMITS:
         fail_commits(f, n, env);
         break;

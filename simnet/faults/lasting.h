@@ -18,6 +18,7 @@ enum lasting_effect {
     X(HUNG_STORE, "one hung store", STOPS)                             \
     X(FROZEN_CHUNKS, "hung writes of chunks", STOPS)                   \
     X(HUNG_READS, "hung reads of chunks", STOPS)                       \
+    X(CRAWLING_DISK, "syncs of over ten seconds", STOPS)               \
     X(FAILING_COMMITS, "failing commits under a supervisor", DISTURBS) \
     X(MISREADS, "misdirected reads", SLOWS)                            \
     X(SLOW_DISK, "a slow disk", SLOWS)                                 \

@@ -71,7 +71,9 @@
     X(OFF_SITE, off_site, "off-site", 4)             /* a host is at another site */                              \
     X(FORWARDER, forwarder, "forwarder", 4)          /* a host that is to pass on a chunk dies or becomes slow */ \
     X(STOP, stop, "stop", 5)                         /* a node gets SIGTERM */                                    \
-    X(RANGE_HOLDER, range_holder, "range-holder", 9) /* a host that is to supply a range is corrupt or dies */
+    X(RANGE_HOLDER, range_holder, "range-holder", 9) /* a host that is to supply a range is corrupt or dies */    \
+    X(SLOW_SYNCS, slow_syncs, "slow-syncs", 4)       /* each commit takes up to seconds */                        \
+    X(COLD_STATE, cold_state, "cold-state", 3)       /* the state leaves the page cache, also at later starts */
 
 enum plan_kind {
 #define PLAN_FAULT_ENUM(id, function, name, weight) PLAN_##id,
@@ -103,6 +105,7 @@ struct plan_fault { /* A slot for one active fault. */
     bool everywhere;    /* LOSSY, SLOW_DISK, AMBUSH, FULL_DISK, STARVE: all hosts. */
     unsigned slow_envs; /* SLOW_DISK, AMBUSH: bit mask of environments. */
     uint32_t slow_factor;
+    uint64_t slow_hosts, sync_us;            /* SLOW_SYNCS: bit n % 64 selects host n. */
     uint32_t slowness;                       /* STARVE: CPU slowdown, or 0. */
     bool waiting;                            /* AMBUSH: waits for an acknowledgement. */
     uint32_t stopping_boots;                 /* STOP: the host's number of starts while its node is stopping, or 0. */

@@ -339,6 +339,16 @@ static bool may_strike(struct swarm *w, uint32_t host) {
     return arcs > 0 && !nat_needs(w, host);
 }
 
+uint32_t redundancy_draw_victim(struct stage *t, struct prng *prng) {
+    uint32_t victim = 0, candidates = 0;
+    for (uint32_t host = stage_next(t, 0); host != 0; host = stage_next(t, host)) {
+        if (may_strike(&t->swarm, host) && prng_below(prng, ++candidates) == 0) {
+            victim = host;
+        }
+    }
+    return victim;
+}
+
 /* The usual ten minutes would cost more than the rest of the run. The restart also upgrades most nodes. */
 static bool shorten_grace(struct stage *t, struct user_result *response) {
     t->swarm.out_after_ms = REDUNDANCY_OUT_AFTER_MS;
@@ -355,18 +365,13 @@ static bool shorten_grace(struct stage *t, struct user_result *response) {
 bool redundancy_check_drawn(struct stage *t, struct user_result *response) {
     struct lasting_fault fault = {.swarm = &t->swarm};
     struct prng prng;
-    uint32_t candidates = 0;
     prng_init(&prng, t->swarm.seed, PRNG_SCENARIO, REDUNDANCY_STREAM);
     fault.kind = (enum lasting_kind)prng_below(&prng, LASTING_KINDS_COUNT);
     fault.random = prng_u64(&prng);
     if (!shorten_grace(t, response)) {
         return false;
     }
-    for (uint32_t host = stage_next(t, 0); host != 0; host = stage_next(t, host)) {
-        if (may_strike(&t->swarm, host) && prng_below(&prng, ++candidates) == 0) {
-            fault.host = host;
-        }
-    }
+    fault.host = redundancy_draw_victim(t, &prng);
     if (fault.host == 0) {
         return true;
     }

@@ -14,5 +14,7 @@
 bool redundancy_check(struct stage *t, struct lasting_fault *fault, struct user_result *response);
 /* The same with a fault that the seed draws. It first restarts the nodes with that setting. */
 bool redundancy_check_drawn(struct stage *t, struct user_result *response);
+/* Returns a host that holds data, and without which every group has a quorum; or 0. */
+uint32_t redundancy_draw_victim(struct stage *t, struct prng *prng);
 
 #endif

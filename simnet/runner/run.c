@@ -9,6 +9,7 @@
 #include "simnet/runner/losses.h"
 #include "simnet/runner/options.h"
 #include "simnet/runner/redundancy.h"
+#include "simnet/runner/slowness.h"
 #include "simnet/runner/stage.h"
 #include "simnet/runner/survival.h"
 #include "simnet/swarm/space_load.h"
@@ -75,7 +76,8 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
     good = stage_check_history(&r->stage) && good;
     good = stage_check_spaces(&r->stage, &r->spaces) && good;
     return good && stage_wait_audit(&r->stage) && stage_wait_idle(&r->stage) &&
-           redundancy_check_drawn(&r->stage, response) && survival_check(&r->stage, response);
+           redundancy_check_drawn(&r->stage, response) && slowness_check_drawn(&r->stage, response) &&
+           survival_check(&r->stage, response);
 }
 
 /* Journal files have 32 to 256 KiB, so that crashes often meet a change of files. */

@@ -30,6 +30,7 @@
     X(SPACES, "spaces")         /* the checks of the space workloads */         \
     X(AUDIT, "audit")           /* the disks become consistent in time */       \
     X(TOLERANCE, "tolerance")   /* the swarm survives what its status claims */ \
+    X(SLOWNESS, "slow disks")   /* requests succeed on them */                  \
     X(TRAFFIC, "traffic")       /* an idle swarm sends little */                \
     X(SCENARIO, "scenario")     /* a scenario's assertions */                   \
     X(SITUATION, "situation")   /* a scenario's preconditions */                \

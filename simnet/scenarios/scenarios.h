@@ -313,6 +313,11 @@
     X(slow_newcomer, "slow-newcomer", "I6, a new node's disk is slow to store the chunks of its groups")               \
     X(old_half_goes, "old-half-goes", "I6, a node with new chunks drains while the remaining disks are slow")          \
     X(lasting_disks, "lasting-disks", "I26, redundancy returns under each lasting fault of a disk")                    \
+    X(slow_leader, "slow-leader", "I14, a node with slow syncs leads only what no other can")                          \
+    X(slow_leader_stays, "slow-leader-stays", "I14, requests wait for a slow leader that no other node can replace")   \
+    X(slow_quorum, "slow-quorum", "I14, a swarm with slow syncs on all nodes survives the death of one")               \
+    X(hang_after_hang, "hang-after-hang", "one hang of a disk does not delay the detection of the next")               \
+    X(crawling_disk, "crawling-disk", "I26, a disk that hangs most of the time goes out when the status promises")     \
     X(lasting_links, "lasting-links", "I26, redundancy returns under each lasting fault of a link")                    \
     X(lasting_relay, "lasting-relay", "I26, the fault of a relay's link costs neither end of its circuits")            \
     X(lasting_needed, "lasting-needed", "I22, status calls a full node needed while reads depend on it")               \

@@ -250,6 +250,9 @@ void liveness_watch_end(struct groups *g, enum watch_kind kind) {
     struct watch *watch = &g->watches[kind];
     bool was_stuck = groups_disk_stuck(g);
     CHECK(watch->under_way > 0);
+    if (kind == WATCH_LOG && !g->stopped) {
+        disk_speed_note_write(g);
+    }
     watch->under_way--;
     watch->ms = clock_now_ms(g->params.clock);
     bool works_again = was_stuck && !groups_disk_stuck(g);

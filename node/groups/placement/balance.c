@@ -1,9 +1,11 @@
 /* Moves each group's leadership to the first eligible node of its placement. Every node transfers a few groups at a
  * time, so leaders become as evenly spread as the placement. A group that is being reconfigured is skipped, unless
- * its leader is out, or is not a steady node.
+ * its leader is out, slow, or not a steady node.
  *
  * Two kinds of node lead only if no other node can. A node in maintenance may stop at any moment. A node with a wrong
  * clock works correctly, but the clock suggests a neglected machine, and a leader's faults affect all clients.
+ *
+ * A node whose disk is much slower than another voter's does not lead, because every request would wait for it.
  *
  * A far node (node/peers/distance.c) does not lead a group whose other voters have a majority without far nodes.
  *
@@ -15,6 +17,11 @@
 #include "node/peers/echo.h"
 
 #define SCARCE_REPORTS 2 /* Number of peers that must report a full disk; one report is not trusted. */
+/* The ratios to the fastest voter's sync time at which a node receives no leadership, and gives it up. They differ, so
+ * that leadership does not move back and forth. Shorter syncs than FAST_SYNC_MS count as equal. */
+#define SLOW_TO_RECEIVE 2
+#define SLOW_TO_KEEP 4
+#define FAST_SYNC_MS 150
 
 /* A node that is out may be unable to send the snapshot that its replacement needs. */
 static bool is_out(const struct groups *g, uint32_t node) {
@@ -51,6 +58,31 @@ bool groups_free_space_low(const struct groups *g) {
 static bool is_eligible(const struct groups *g, const struct raft_replica *row) {
     return row && (row->flags & RAFT_VOTER) && row->node != g->self && peers_alive(g->params.peers, row->node) &&
            !avoids_leading(g, row->node);
+}
+
+/* Returns whether no property of the node's own counts against it. */
+static bool is_suited(const struct groups *g, const struct raft_replica *row) {
+    if (!(row->flags & RAFT_VOTER) || groups_member_role(g, row->node) != MEMBER_STEADY) {
+        return false;
+    }
+    if (row->node == g->self) {
+        return !avoids_leading(g, g->self) && groups_disk_state(g) != DISK_FULL;
+    }
+    return is_eligible(g, row) && !is_full(g, row->node);
+}
+
+bool balance_is_slow(const struct replica *r, uint32_t node) {
+    const struct groups *g = r->groups;
+    const struct raft_config *config = raft_config(r->raft);
+    const uint32_t ratio = node == g->self ? SLOW_TO_KEEP : SLOW_TO_RECEIVE;
+    const uint32_t sync_ms = peers_sync_ms(g->params.peers, node);
+    for (uint32_t i = 0; i < config->count && sync_ms > ratio * FAST_SYNC_MS; i++) {
+        const struct raft_replica *row = &config->replicas[i];
+        if (sync_ms > ratio * peers_sync_ms(g->params.peers, row->node) && is_suited(g, row)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns whether an eligible voter has been reachable for long enough, and has caught up. */
@@ -97,14 +129,11 @@ static bool has_far_minority(const struct replica *r) {
 }
 
 /* Distance matters less than any other reason not to lead. */
-static bool may_lead_for_far_node(const struct groups *g, const struct raft_replica *row) {
-    if (!row || peers_is_far(g->params.peers, row->node) || groups_member_role(g, row->node) != MEMBER_STEADY) {
+static bool may_lead_for_far_node(const struct replica *r, const struct raft_replica *row) {
+    if (!row || peers_is_far(r->groups->params.peers, row->node)) {
         return false;
     }
-    if (row->node == g->self) {
-        return !avoids_leading(g, g->self) && groups_disk_state(g) != DISK_FULL;
-    }
-    return is_eligible(g, row) && !is_full(g, row->node);
+    return is_suited(r->groups, row) && !balance_is_slow(r, row->node);
 }
 
 /* Returns the replica that should lead a group with far voters, or NULL if distance does not decide. */
@@ -116,7 +145,7 @@ static const struct raft_replica *near_leader(const struct replica *r) {
     const unsigned count = groups_placed(r->groups, r->group, &nodes);
     for (unsigned i = 0; i < count; i++) {
         const struct raft_replica *row = raft_config_find_node(raft_config(r->raft), nodes[i]);
-        if (may_lead_for_far_node(r->groups, row)) {
+        if (may_lead_for_far_node(r, row)) {
             return row;
         }
     }
@@ -136,12 +165,19 @@ static bool should_transfer(const struct replica *r, const struct raft_status *s
     }
 
     const struct raft_config *config = raft_config(r->raft);
+    const struct raft_replica *own = raft_config_find(config, r->id);
+    const bool is_slow = balance_is_slow(r, g->self);
+    /* On slow disks, a transfer stops the group for several syncs. An even spread is not worth that. */
+    if (disk_speed_of_quorum(g, r->group) >= GROUPS_STUCK_MS && own && is_suited(g, own) && !is_slow) {
+        return false;
+    }
+
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, r->group, &nodes);
     bool full = groups_disk_state(g) == DISK_FULL;
-    for (unsigned i = 0; i < count && nodes[i] != g->self; i++) {
+    for (unsigned i = 0; i < count && (nodes[i] != g->self || is_slow); i++) {
         const struct raft_replica *row = raft_config_find_node(config, nodes[i]);
-        if (peers_link_is_in_doubt(g->params.peers, nodes[i])) {
+        if (peers_link_is_in_doubt(g->params.peers, nodes[i]) || balance_is_slow(r, nodes[i])) {
             continue;
         }
         if (is_eligible(g, row) && (full || !is_full(g, nodes[i]))) {
@@ -248,8 +284,10 @@ static enum handover balance(struct replica *r, bool may_start) {
     if (status.handing_over) {
         return HANDOVER_RUNNING;
     }
-    const bool is_steady = groups_member_role(r->groups, r->groups->self) == MEMBER_STEADY;
-    if (!may_start || (r->needs_reconcile && is_steady && !is_out(r->groups, r->groups->self))) {
+    const struct groups *g = r->groups;
+    const bool may_stay =
+        groups_member_role(g, g->self) == MEMBER_STEADY && !is_out(g, g->self) && !balance_is_slow(r, g->self);
+    if (!may_start || (r->needs_reconcile && may_stay)) {
         return HANDOVER_WAITING;
     }
     if (!should_transfer(r, &status, &ev.transfer)) {
@@ -270,7 +308,7 @@ static uint64_t pause_ms(const struct groups *g, uint32_t transferring, uint32_t
     if (transferring > 0) {
         return GROUPS_HANDING_MS;
     }
-    if (waiting > 0 || g->log.excess > 0) {
+    if (waiting > 0 || g->log.excess > 0 || peers_slowest_sync_ms(g->params.peers) > 0) {
         return GROUPS_BALANCE_MS;
     }
     return GROUPS_BALANCED_MS;

@@ -469,7 +469,8 @@ static void call_fire(struct timer *timer) {
     if (may_be_stale(c, now) && try_next_holder(c)) {
         return;
     }
-    if (now >= c->deadline_ms || is_hopeless(c, now)) {
+    const uint64_t deadline_ms = groups_timeout_ms(g, c->group, c->deadline_ms);
+    if (now >= deadline_ms || is_hopeless(c, now)) {
         call_finish(c, ERR_UNAVAILABLE, NULL, NULL, 0);
         return;
     }
@@ -490,12 +491,12 @@ static void call_fire(struct timer *timer) {
         return;
     }
 
-    uint64_t left = c->deadline_ms - now;
+    const uint64_t attempt_ms = groups_timeout_ms(g, c->group, wait_ms + GROUPS_ATTEMPT_MS);
     c->tried = node;
     c->tried_term = route->leader == node ? route->term : 0;
     c->querying = true;
-    c->request = peers_request(g->params.peers, node, LANE_CONTROL, c->op, &c->body,
-                               MIN(left, wait_ms + GROUPS_ATTEMPT_MS), call_reply, c);
+    c->request = peers_request(g->params.peers, node, LANE_CONTROL, c->op, &c->body, MIN(deadline_ms - now, attempt_ms),
+                               call_reply, c);
 }
 
 static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t group, const struct buf *bytes,

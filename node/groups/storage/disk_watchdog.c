@@ -1,6 +1,9 @@
 /* Watches the local disk. A node whose disk has stalled must not appear reachable to its peers. */
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 #include "node/peers/echo.h"
+
+#define STUCK_SYNCS 3 /* A write may wait for another, and a slow disk is uneven. */
 
 /* Counts an outstanding disk operation. Each completion restarts the timeout (health/liveness.c). */
 void watch_begin(struct groups *g, enum watch_kind kind) {
@@ -11,8 +14,10 @@ void watch_begin(struct groups *g, enum watch_kind kind) {
 }
 
 bool groups_disk_stuck(const struct groups *g) {
-    static const uint64_t limit_ms[WATCHES] = {
-        [WATCH_LOG] = GROUPS_STUCK_MS, [WATCH_STATE] = GROUPS_STATE_STUCK_MS, [WATCH_READS] = GROUPS_STATE_STUCK_MS};
+    const uint64_t slow_ms = MIN(STUCK_SYNCS * groups_sync_ms(g), DISK_HUNG_MS);
+    const uint64_t limit_ms[WATCHES] = {[WATCH_LOG] = MAX(GROUPS_STUCK_MS, slow_ms),
+                                        [WATCH_STATE] = GROUPS_STATE_STUCK_MS,
+                                        [WATCH_READS] = GROUPS_STATE_STUCK_MS};
     uint64_t now = clock_now_ms(g->params.clock);
     /* A store is lost if its files were deleted or replaced while open. Writes to it do not survive a restart. */
     if (disk_lost(g->params.disk, DISK_LOG) || disk_lost(g->params.disk, DISK_META)) {
@@ -27,16 +32,25 @@ bool groups_disk_stuck(const struct groups *g) {
     return false;
 }
 
+uint64_t watch_longest_stall_ms(const struct groups *g) {
+    uint64_t longest_ms = 0;
+    for (enum disk_env env = 0; env < DISK_ENVS; env++) {
+        const uint64_t stalled_ms = disk_partly_stalled_ms(g->params.disk, env);
+        longest_ms = MAX(longest_ms, stalled_ms);
+    }
+    return longest_ms;
+}
+
 enum disk_state groups_disk_state(const struct groups *g) {
     const struct disk *disk = g->params.disk;
     enum disk_state state = DISK_WORKS;
     if (disk_full(disk) || disk_level(disk, 0) != DISK_LEVEL_NORMAL) {
         state = DISK_FULL;
     }
+    if (watch_longest_stall_ms(g) >= DISK_HUNG_MS || g->speed.keeps_hanging) {
+        state = DISK_HUNG;
+    }
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        if (disk_partly_stalled_ms(disk, env) >= DISK_HUNG_MS) {
-            state = DISK_HUNG;
-        }
         if (disk_lost(disk, env)) {
             return DISK_LOST;
         }

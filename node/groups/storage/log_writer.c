@@ -234,10 +234,23 @@ static struct log_op *take_gathered(struct groups *g) {
     return write;
 }
 
+static void submit(struct groups *g, struct log_op *write) {
+    write->record = ++g->log.record;
+    if (g->watches[WATCH_LOG].under_way == 0) {
+        g->speed.position = disk_log_position(g->params.disk);
+    }
+    watch_begin(g, WATCH_LOG);
+    disk_write(g->params.disk, DISK_LOG, &write->op);
+}
+
+void log_writer_probe(struct groups *g) {
+    CHECK(STAILQ_EMPTY(&g->log.gathered));
+    submit(g, take_gathered(g));
+}
+
 void log_writer_flush(struct groups *g) {
     while (!STAILQ_EMPTY(&g->log.gathered)) {
         struct log_op *write = take_gathered(g);
-        write->record = ++g->log.record;
         write->batch = write->bytes > 0 ? g->log.journal.next : 0;
         /* Trim only with the last batch: the replicas' state already reflects all collected writes. */
         if (STAILQ_EMPTY(&g->log.gathered)) {
@@ -250,7 +263,6 @@ void log_writer_flush(struct groups *g) {
         if (write->has_commands) {
             g->log.command_writes++;
         }
-        watch_begin(g, WATCH_LOG);
-        disk_write(g->params.disk, DISK_LOG, &write->op);
+        submit(g, write);
     }
 }

@@ -21,6 +21,7 @@
 #include "node/swarm/rescue/rivals_internal.h"
 #include "node/swarm/status/stalls_internal.h"
 
+#define SLOW_SYNC_MS 600 /* From here on, a node gives up its leaderships (node/groups/placement/balance.c). */
 #define FACTS_TIMEOUT_MS 1000
 
 typedef void fact_source(const struct roster *r, struct facts *out);
@@ -177,7 +178,8 @@ static void add_counts(const struct roster *r, enum fact_kind kind, uint64_t val
 }
 
 static void add_slow_disk(const struct roster *r, struct facts *out) {
-    add_counts(r, FACT_SLOW_DISK, slow_disk_commit_ms(r->params.chunks), 0, out);
+    const uint64_t sync_ms = groups_sync_ms(r->params.groups), chunks_ms = slow_disk_commit_ms(r->params.chunks);
+    add_counts(r, FACT_SLOW_DISK, MAX(sync_ms >= SLOW_SYNC_MS ? sync_ms : 0, chunks_ms), 0, out);
 }
 
 static void add_coded(const struct roster *r, struct facts *out) {

@@ -5,7 +5,8 @@
 #define SHORT_SPELLS 3
 #define STEADY_LINK_MS 5000
 #define STEADY_MS (2 * DISK_HUNG_MS) /* After a restart or a stall, a fault needs this long to show again. */
-#define SPELLS_KEPT_MS 60000         /* After a longer absence, the member is simply down. */
+#define SILENCE_MS 8000      /* A node that keeps hanging stops its pings each time, and an echo soon finds it. */
+#define SPELLS_KEPT_MS 60000 /* After a longer absence, the member is simply down. */
 
 static bool has_disk_fault(const struct work_record *w) {
     return w->last.is_present && (w->last.disk == DISK_HUNG || w->last.disk == DISK_LOST || w->last.waits_for_space);
@@ -26,6 +27,10 @@ static void note_spell(struct work_record *w, struct work_sample sample, uint64_
 
 void work_record_note(struct work_record *w, struct work_sample sample, uint64_t now_ms) {
     CHECK(now_ms >= w->present_ms && now_ms >= w->worked_ms);
+    const bool falls_silent = !sample.is_present && sample.has_kept_session && w->last.disk == DISK_HUNG;
+    if (falls_silent && now_ms < w->present_ms + SILENCE_MS) {
+        return;
+    }
     if (sample.incarnation == 0) {
         sample.incarnation = w->last.incarnation;
     }

@@ -133,7 +133,8 @@ static inline void sample_pings(struct samples *s) {
                              false,
                              false,
                              0,
-                             FORK_NONE};
+                             FORK_NONE,
+                             0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -158,7 +159,8 @@ static inline void sample_pings(struct samples *s) {
                               false,
                               false,
                               0,
-                              FORK_NONE};
+                              FORK_NONE,
+                              0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);
@@ -369,6 +371,8 @@ static inline void sample_fork(struct samples *s) {
     sample_done(s, "peer", "stance", "usual", 0);
     peer_ping_frame(&(const struct peer_ping){.fork = FORK_YIELDED}, &s->buf);
     sample_done(s, "peer", "ping", "yielded", FRAME_PREFIX);
+    peer_ping_frame(&(const struct peer_ping){.sync_ms = 3000}, &s->buf);
+    sample_done(s, "peer", "ping", "slow", FRAME_PREFIX);
 }
 
 static inline void sample_versions(struct samples *s) {

@@ -1,0 +1,32 @@
+/* The measured speed of the local disk and of other nodes' disks. */
+#ifndef SHOAL_DISK_SPEED_INTERNAL_H
+#define SHOAL_DISK_SPEED_INTERNAL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct groups;
+struct replica;
+
+struct disk_record {
+    uint64_t position; /* Of the log, when its watch last began or restarted. */
+    struct sync_sample {
+        uint64_t took_ms, ended_ms;
+    } last_long, usual;
+    uint64_t probe_ms; /* When an idle log is measured again; 0 for never. */
+
+    uint64_t reviewed_ms;
+    uint64_t owed_ms; /* The time for which the disk has lately hung, less that for which it has worked. */
+    bool hangs, keeps_hanging;
+};
+
+/* Returns the longest disk_partly_stalled_ms() of any environment (disk_watchdog.c). */
+uint64_t watch_longest_stall_ms(const struct groups *g);
+/* Call it when a write to the log has completed, before its watch is restarted. */
+void disk_speed_note_write(struct groups *g);
+/* Returns the sync time of the group's fastest reachable majority, or 0 if that is fast. */
+uint32_t disk_speed_of_quorum(const struct groups *g, uint32_t group);
+/* Returns whether the node's disk is too slow to lead, beside that of another voter (balance.c). */
+bool balance_is_slow(const struct replica *r, uint32_t node);
+
+#endif

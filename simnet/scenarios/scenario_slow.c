@@ -1,0 +1,148 @@
+/* Disks whose syncs take seconds: the swarm becomes slower, and does not stop (I14). */
+#include <stdio.h>
+
+#include "crypto/count_of.h"
+#include "simnet/runner/redundancy.h"
+#include "simnet/runner/slowness.h"
+#include "simnet/scenarios/remedies.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define BITS 3
+#define GROUPS ((1u << BITS) + 1)
+#define SLOW_NODE 2
+#define SETTLE_MS 90000
+#define CRAWLING_US (12 * SIM_SECOND)
+#define FAILOVER_MS 2000
+
+static struct sim_fixture *form(struct script *s, uint32_t nodes) {
+    return sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = nodes, .bits = BITS, .out_after_ms = nodes == 4 ? 60000 : 0});
+}
+
+static void endure(struct sim_fixture *d, const struct slowness *fault) {
+    d->script->failed = d->script->failed || !slowness_check(&d->stage, fault);
+}
+
+static uint32_t count_led(struct sim_fixture *d, uint32_t node) {
+    uint32_t count = 0;
+    for (uint32_t group = 0; group < GROUPS; group++) {
+        count += fixture_info(d, node, group).leading;
+    }
+    return count;
+}
+
+static uint64_t sum_terms(struct sim_fixture *d) {
+    uint64_t sum = 0;
+    for (uint32_t group = 0; group < GROUPS; group++) {
+        sum += fixture_term(d, group);
+    }
+    return sum;
+}
+
+void scenario_slow_leader(struct script *s) {
+    struct sim_fixture *d = form(s, 3);
+    struct slowness fault = {.hosts = 1 << SLOW_NODE, .sync_us = 3 * SIM_SECOND};
+    fixture_run_for(d, SETTLE_MS);
+    const uint32_t share = count_led(d, SLOW_NODE);
+    script_require(s, share > 0, "the node leads a group");
+    endure(d, &fault);
+    const uint64_t terms = sum_terms(d);
+    endure(d, &fault);
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, count_led(d, SLOW_NODE) == 0, "the slow node leads");
+    script_expect(s, sum_terms(d) == terms, "leadership keeps moving");
+    script_expect(s, fixture_remedy(d, "slow") == REMEDY_CHECK_SLOW_DISK, "the status does not name the slow disk");
+
+    sim_disk_repair(fixture_host(d, SLOW_NODE));
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, count_led(d, SLOW_NODE) == share, "an idle node that has recovered gets no leadership");
+    fault.victim = 1;
+    fault.crash_after_us = s->seed % 4 * 10 * SIM_SECOND;
+    endure(d, &fault);
+    fixture_end(d);
+}
+
+/* The two other voters are a fast quorum, but neither may lead. */
+void scenario_slow_leader_stays(struct script *s) {
+    const struct member_settings away = {.which = SETTING_AWAY, .away_for_ms = 3600000};
+    struct sim_fixture *d = form(s, 3);
+    script_require(s, fixture_set(d, 1, 1, &away) == 0 && fixture_set(d, 1, 3, &away) == 0,
+                   "two nodes are in maintenance");
+    fixture_run_for(d, SETTLE_MS);
+    endure(d, &(const struct slowness){
+                  .hosts = 1 << SLOW_NODE, .sync_us = 3 * SIM_SECOND, .crash_after_us = 60 * SIM_SECOND});
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, count_led(d, SLOW_NODE) == GROUPS, "the slow node does not lead what no other can");
+    fixture_end(d);
+}
+
+void scenario_slow_quorum(struct script *s) {
+    static const uint64_t syncs_us[] = {800 * SIM_MS, 2 * SIM_SECOND, SLOWNESS_SYNC_US_MAX};
+    for (size_t i = 0; i < COUNT_OF(syncs_us) && !s->failed; i++) {
+        struct sim_fixture *d = form(s, (s->seed + i) % 3 == 0 ? 5 : 3);
+        endure(d, &(const struct slowness){.hosts = UINT64_MAX,
+                                           .sync_us = syncs_us[i],
+                                           .victim = 1 + (uint32_t)(s->seed % 3),
+                                           .crash = s->seed % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS,
+                                           .crash_after_us = (s->seed + i) % 4 * 10 * SIM_SECOND});
+        fixture_end(d);
+    }
+}
+
+/* One long sync does not make a disk slow, so the next one is noticed as soon as the first. */
+void scenario_hang_after_hang(struct script *s) {
+    struct sim_fixture *d = form(s, 3);
+    const uint32_t group = fixture_group(d, "photos/a");
+    fixture_run_for(d, SETTLE_MS);
+    const uint32_t leader = fixture_leader(d, group);
+    for (int i = 0; i < 2 && !s->failed; i++) {
+        script_expect(s, fixture_leader(d, group) == leader, "the leadership does not return after one hang");
+        fixture_hang(d, leader, 8000);
+        (void)fixture_send(d, fixture_other(d, leader, 0), USER_PUT, "photos/a", 100, CLIENT_ANY);
+        script_expect(s, fixture_other_leader(d, group, leader, 2 * FAILOVER_MS) != 0, "a hang is noticed late");
+        fixture_run_for(d, 20000);
+    }
+    fixture_end(d);
+}
+
+/* Returns the time in which the status promises to mark the node out, or 0 if it does not call the node stalled. */
+static uint64_t promised_ms(struct sim_fixture *d) {
+    return fixture_fact(d, FACT_STALLED, SLOW_NODE).other;
+}
+
+static bool is_out(struct sim_fixture *d) {
+    const struct swarm_node *observer = swarm_node(&d->stage.swarm, 1);
+    return d->script->failed || members_find(node_members(observer->node), SLOW_NODE)->state == MEMBER_OUT;
+}
+
+/* In odd seeds, the disk works well for a few seconds between its long syncs. */
+static void crawl(struct sim_fixture *d, uint32_t second) {
+    char name[USER_NAME_SIZE];
+    const bool rests = d->script->seed % 2 == 1 && second % 16 >= 12;
+    snprintf(name, sizeof(name), "photos/%u", (unsigned)second % 16);
+    sim_disk_slow_syncs(fixture_host(d, SLOW_NODE), rests ? 0 : CRAWLING_US);
+    (void)fixture_send(d, 1, USER_PUT, name, 100, CLIENT_ANY);
+    fixture_run_for(d, 1000);
+}
+
+void scenario_crawling_disk(struct script *s) {
+    struct sim_fixture *d = form(s, 4);
+    const struct sim *sim = d->stage.swarm.sim;
+    uint64_t due_ms = 0;
+    uint32_t second = 0;
+    for (; second < 45; second++) {
+        crawl(d, second);
+    }
+    for (; second < 150 && !is_out(d); second++) {
+        const uint64_t left_ms = promised_ms(d), now_ms = sim_now_us(sim) / SIM_MS;
+        due_ms = due_ms == 0 ? now_ms + left_ms : due_ms;
+        script_expect(s, now_ms + left_ms < due_ms + 5000, "the status postpones its promise");
+        script_expect(s, left_ms > 0 || now_ms + 5000 > due_ms, "the status withdraws its promise");
+        crawl(d, second);
+    }
+    for (const uint32_t end = second + 120; second < end && !s->failed; second++) {
+        script_expect(s, is_out(d), "the node is not out");
+        crawl(d, 0);
+    }
+    fixture_end(d);
+}
