@@ -22,8 +22,8 @@ const struct cli_command command_vouch = {
         "original is not running. If a member is down, run this command on the waiting node to give that\n"
         "confirmation yourself. 'shoal status' names the node when this is needed.\n\n"
         "Vouch only if the node last served from this directory, or this is a copy of that one made afterwards,\n"
-        "and no other will ever run. Otherwise acknowledged writes can be lost. An old copy that the swarm\n"
-        "refused throughout has not served, but stop it first. The node refuses if a reachable member knows\n"
+        "and no other will ever run. Otherwise acknowledged writes can be lost. A start that the swarm\n"
+        "rejected does not count, but stop that process first. The node refuses if a reachable member knows\n"
         "that this directory is out of date, or is in contact with the original.\n",
     .query = vouch,
     .local_only = true,
