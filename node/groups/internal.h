@@ -67,7 +67,8 @@
 #define GROUPS_GRACE_MS 200
 /* After startup, a sole voter waits this long for another member. One behind NAT must first redial, and call back. */
 #define GROUPS_SOLE_VOTER_WAIT_MS 5000
-#define GROUPS_SLACK 64 /* Number of entries that a follower may lag and still count as caught up. */
+#define GROUPS_SPACE_RETURNS_MS 5000 /* The space of removals returns in this time, and a ping reports it. */
+#define GROUPS_SLACK 64              /* Number of entries that a follower may lag and still count as caught up. */
 
 struct replica;
 TAILQ_HEAD(replica_list, replica);
@@ -449,6 +450,7 @@ struct groups {
         uint64_t record;         /* Record number of the last operation submitted to the log writer. */
         uint64_t bytes;          /* Sum of all retained logs. */
         uint64_t excess;         /* Sum of each log's excess over compact_bytes. */
+        uint64_t burst_end_ms;   /* See admission_follows_burst. */
         uint32_t compact_bytes;  /* Compaction threshold: the tuned value, or a log's share of logs_bytes_max. */
         uint64_t backlog_bytes;  /* Sum of all backlogs. */
         uint32_t command_writes; /* Running operations with commands, for which clients wait. */
@@ -659,6 +661,12 @@ void watch_begin(struct groups *g, enum watch_kind kind);
 enum disk_level admission_level_of(const struct groups *g, uint32_t node);
 /* Returns whether the node, as a leader, would refuse a command with these traits. */
 bool admission_is_full_for(const struct groups *g, uint32_t node, unsigned traits);
+/* Returns whether the local disk has no space for new data after the entries that are in the logs. */
+bool admission_refuses_data(const struct groups *g);
+/* A burst of removals that keep versions takes space before it returns it. Returns whether a command with these traits
+ * is such a removal, and the space of those that this node has accepted may still return. */
+bool admission_follows_burst(const struct groups *g, unsigned traits);
+void admission_accepted(struct groups *g, unsigned traits);
 /* Returns the environment in which the leader or its quorum has no space for the command, or else DISK_ENVS. */
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size);
 /* Whether the leader accepts the command although that environment is full. */

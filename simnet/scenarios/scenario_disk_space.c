@@ -788,6 +788,25 @@ void scenario_purge_waits(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_removal_waits(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    struct sim *sim = d->stage.swarm.sim;
+    script_expect(s, fixture_put(d, 1, "a", SMALL) == 0, "a put fails while there is free space");
+    fill_all(d, NO_NAMES);
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, fixture_remove_kept(d, 2, "a") == 0, "a removal is refused above the level of logs");
+    fill_all(d, NO_LOGS);
+    const uint64_t began_us = sim_now_us(sim);
+    script_expect(s, fixture_remove_kept(d, 2, "a") == ERR_NO_SPACE, "a removal waits for space that never returns");
+    script_expect(s, sim_now_us(sim) - began_us > 2000000, "a removal does not wait for the space of the last one");
+
+    const uint64_t ended_us = sim_now_us(sim);
+    script_expect(s, fixture_remove_kept(d, 2, "a") == ERR_NO_SPACE, "a removal takes the space of purges");
+    script_expect(s, sim_now_us(sim) - ended_us < 1000000, "a removal waits without an earlier one");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
 /* Leaves `left_bytes` on the disk of the name's leader. The other disks take removals, but no files. */
 static uint32_t overfill_leader(struct sim_fixture *d, const char *name, uint64_t left_bytes) {
     fill_all(d, NO_NAMES);

@@ -86,6 +86,7 @@
     X(full_retry, "full-retry", "the disks fill up between two attempts of a put, which reports its outcome")          \
     X(last_reserve, "last-reserve", "purges and tickets work when other removals no longer fit (I21)")                 \
     X(purge_waits, "purge-waits", "a purge waits for space that returns within seconds (I21)")                         \
+    X(removal_waits, "removal-waits", "a removal waits for the space that earlier ones have taken for a moment (I21)") \
     X(fullest_leader, "fullest-leader", "a leader without space for removals hands over to less full voters (I21)")    \
     X(disk_full_snapshot, "disk-full-snapshot", "a node whose disk is full accepts no snapshot until there is space")  \
     X(disk_filled, "disk-filled", "the nodes fill their disks, and reuse the space of removed files")                  \

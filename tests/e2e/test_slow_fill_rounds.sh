@@ -124,6 +124,7 @@ ok "a small disk gathers leaves, fills up, and gets its space back"
 for round in $(seq "$rounds"); do
     head -c 2000000 /dev/urandom >"$work/mount/file" || fail "cannot write to the mount"
     fill plain/a 9000 15000 30000 500000
+    [ "$(stored_kb)" -ge 20000 ] || fail "the puts end at $(stored_kb) kB, although two nodes have space"
     fill kept/a 9000 15000
     fitted_kb=$(stored_kb)
     first_kb=${first_kb:-$fitted_kb}

@@ -20,7 +20,6 @@
 
 #define WAIT_BACKOFF_MAX_MS 160
 #define STARVING_MS 3000        /* A busy proposal of this age gets precedence. */
-#define PURGE_WAIT_MS 5000      /* The space of earlier removals returns in this time, and a ping reports it. */
 #define PROMPT_REDIRECTS_MAX 4  /* Later redirects are followed after a pause, because they may form a cycle. */
 #define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
 #define SEQ_PER_KEY 8           /* A command sweeps the client table if its seq is a multiple of this. */
@@ -262,7 +261,7 @@ static bool purge_may_wait(struct group_call *c) {
         return false;
     }
     if (c->full_until_ms == 0) {
-        c->full_until_ms = MIN(now + PURGE_WAIT_MS, c->deadline_ms);
+        c->full_until_ms = MIN(now + GROUPS_SPACE_RETURNS_MS, c->deadline_ms);
     }
     /* The next attempt must precede the deadline, which would report a missing quorum. */
     return now + 2 * (uint64_t)c->backoff_ms < c->full_until_ms;

@@ -54,7 +54,8 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     if (!r) {
         return;
     }
-    if (req->size == 0 || (command_traits(req->bytes, req->size) & COMMAND_OFFLINE)) {
+    const unsigned traits = command_traits(req->bytes, req->size);
+    if (req->size == 0 || (traits & COMMAND_OFFLINE)) {
         refuse(g, call, ERR_INVALID, r->group); /* In the log, an empty command would be a comparison entry. */
         return;
     }
@@ -67,8 +68,9 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     if (full != DISK_ENVS && !admission_fits_key_reserve(r, req->bytes, req->size)) {
         g->params.metrics->disk_refusals[full]++;
         /* Refuse now, because a disk commit that runs out of space stops the node. */
-        const bool hands_over = balance_give_up(r, command_traits(req->bytes, req->size));
-        refuse(g, call, hands_over ? ERR_BUSY : ERR_NO_SPACE, r->group);
+        const bool hands_over = balance_give_up(r, traits);
+        const bool may_fit_soon = hands_over || admission_follows_burst(g, traits);
+        refuse(g, call, may_fit_soon ? ERR_BUSY : ERR_NO_SPACE, r->group);
         return;
     }
     if (replica_backpressured(r) || replica_held_up(r)) {
@@ -86,6 +88,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
         return;
     }
 
+    admission_accepted(g, traits);
     dates_proposed(g, req->bytes, req->size);
     struct pending *pending = calloc(1, sizeof(*pending));
     struct buf data;

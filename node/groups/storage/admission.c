@@ -51,6 +51,10 @@ bool admission_is_full_for(const struct groups *g, uint32_t node, unsigned trait
     return admission_level_of(g, node) >= refusal_level(traits, true);
 }
 
+bool admission_refuses_data(const struct groups *g) {
+    return disk_level(g->params.disk, SPACE_OF_STATE * g->log.excess) != DISK_LEVEL_NORMAL;
+}
+
 /* ---- on the leader ----------------------------------------------------------------------------------------------- */
 
 /* Returns whether the follower needs a snapshot while snapshots are being refused. It may then report free space, but
@@ -151,6 +155,20 @@ enum disk_env admission_full_env(const struct replica *r, const uint8_t *command
         return adds ? DISK_META : DISK_LOG;
     }
     return DISK_ENVS;
+}
+
+static bool only_keeps_bytes(unsigned traits) {
+    return refusal_level(traits, true) == DISK_LEVEL_ONLY_PURGES;
+}
+
+void admission_accepted(struct groups *g, unsigned traits) {
+    if (only_keeps_bytes(traits)) {
+        g->log.burst_end_ms = clock_now_ms(g->params.clock) + GROUPS_SPACE_RETURNS_MS;
+    }
+}
+
+bool admission_follows_burst(const struct groups *g, unsigned traits) {
+    return only_keeps_bytes(traits) && clock_now_ms(g->params.clock) < g->log.burst_end_ms;
 }
 
 /* Returns whether the follower would win an election without the leader's vote (Raft §5.4.1). */

@@ -44,7 +44,7 @@ uint64_t watch_longest_stall_ms(const struct groups *g) {
 enum disk_state groups_disk_state(const struct groups *g) {
     const struct disk *disk = g->params.disk;
     enum disk_state state = DISK_WORKS;
-    if (disk_full(disk) || disk_level(disk, 0) != DISK_LEVEL_NORMAL) {
+    if (disk_full(disk) || admission_refuses_data(g)) {
         state = DISK_FULL;
     }
     if (watch_longest_stall_ms(g) >= DISK_HUNG_MS || g->speed.keeps_hanging) {
