@@ -67,7 +67,7 @@ endfunction()
 
 file(GLOB unit_tests CONFIGURE_DEPENDS ${tests}/unit/*/test_*.c)
 if(NOT SHOAL_SYSTEM STREQUAL "linux")
-  list(FILTER unit_tests EXCLUDE REGEX "/test_(resources|store_extents|store_holes)\\.c$") # cgroups and holes
+  list(FILTER unit_tests EXCLUDE REGEX "/test_(resources|store_extents|store_holes|warm)\\.c$") # cgroups, holes and pread
 endif()
 foreach(source ${unit_tests})
   get_filename_component(name ${source} NAME_WE)

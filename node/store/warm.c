@@ -48,7 +48,10 @@ static void read_in_order(struct warmer *w, int fd, uint64_t size, uint8_t *scra
     (void)posix_fadvise(fd, (off_t)*at_bytes, STEP_BYTES, POSIX_FADV_WILLNEED);
     while (*at_bytes < size && warm_continues(w) && warm_allowed_bytes(w->taken_bytes) >= STEP_BYTES) {
         (void)posix_fadvise(fd, (off_t)(*at_bytes + STEP_BYTES), STEP_BYTES, POSIX_FADV_WILLNEED);
-        (void)file_read(fd, scratch, MIN(STEP_BYTES, size - *at_bytes), *at_bytes);
+        if (!file_read(fd, scratch, MIN(STEP_BYTES, size - *at_bytes), *at_bytes)) {
+            *at_bytes = UINT64_MAX; /* Each bad sector stalls a disk for seconds, and they seldom come alone. */
+            return;
+        }
         *at_bytes += STEP_BYTES;
         w->taken_bytes += STEP_BYTES;
         if (w->until_ms != 0 && *at_bytes == SAMPLE_BYTES && sys_pages_read_count() == reads_before) {

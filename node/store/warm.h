@@ -27,7 +27,7 @@ uint64_t warm_allowed_bytes(uint64_t taken_bytes);
 /* Call this between reads. It may rest, and returns whether to read on. */
 bool warm_continues(struct warmer *w);
 /* Reads the data file in `directory` from `*at_bytes` on as far as it is allowed, provided that one of `parts` equal
- * parts fits. It advances `*at_bytes`, and ignores errors. */
+ * parts fits. It advances `*at_bytes`: after a read error, beyond any file. */
 void warm_file(struct warmer *w, const char *directory, unsigned parts, uint64_t *at_bytes);
 #define WARM_WHOLE 1 /* for a check, which needs the memory itself if the file does not fit */
 #define WARM_SOME 8  /* for requests; a smaller part would save too few seeks */
