@@ -97,6 +97,7 @@ add_library(shoal_follower OBJECT EXCLUDE_FROM_ALL cli/sync/watch/follow_events.
 target_link_libraries(shoal_follower PRIVATE shoal_cli shoal_options)
 target_link_libraries(test_cli_follow_events PRIVATE shoal_follower)
 target_link_options(test_cli_reclaim PRIVATE LINKER:--wrap=holdings_read,--wrap=shoal_kv_list,--wrap=shoal_key_next)
+target_link_options(test_cli_etcd_feed PRIVATE LINKER:--wrap=etcd_read,--wrap=uv_now)
 target_link_libraries(test_cli_dns PRIVATE ${LDNS_LINK_LIBRARIES})
 target_link_libraries(test_cli_grpc PRIVATE gnutls nghttp2)
 target_link_libraries(test_cli_grpc_json PRIVATE gnutls)

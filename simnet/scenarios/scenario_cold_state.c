@@ -5,6 +5,7 @@
 #include "crypto/minmax.h"
 #include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/world/stores.h"
 
 #define SEEK_US 4000
 #define WRITERS 64
@@ -16,6 +17,9 @@
 #define BURST 300
 #define CHUNKS 1500
 #define CHUNK_READ_US 200000 /* The audit of all chunks then takes about five seconds. */
+#define SWEPT_CHUNKS 600
+#define SWEEP_READS (SWEPT_CHUNKS / 64 + 2) /* its full pages, the last one, and an empty one */
+#define DAY_MS 86400000
 
 /* Keeps WRITERS puts under way, and returns the longest that one has taken. */
 static uint64_t put_many(struct raw_client *c, unsigned count, size_t size) {
@@ -158,6 +162,47 @@ void scenario_cold_audit(struct script *s) {
     c = restart_for_audit(c, 3);
     put_for(c, 30000);
     script_expect(s, is_audited(d), "the clients starve the audit");
+    raw_close(c);
+    fixture_abandon(d);
+}
+
+struct chunk_reads {
+    struct sim_fixture *sim_fixture;
+    uint64_t before;
+};
+
+static uint64_t count_reads(const struct chunk_reads *r) {
+    if (r->sim_fixture->script->failed) {
+        return 0;
+    }
+    return sim_disk_work(fixture_host(r->sim_fixture, 1), DISK_CHUNKS).operations - r->before;
+}
+
+static bool has_read(const void *ctx) {
+    return count_reads(ctx) > 0;
+}
+
+/* After the audit, only the sweep reads the chunk store. Alone, it would need less than three seconds. */
+void scenario_cold_sweep(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 1, .bits = 1, .replicas = 1, .scrub_ms = DAY_MS, .unique = true});
+    struct raw_client *c = raw_connect(d, 1, 1);
+    (void)put_many(c, SWEPT_CHUNKS, CHUNKED_SIZE);
+    c = restart_for_audit(c, 2);
+    fixture_run_for(d, PAUSE_MS);
+    script_require(s, is_audited(d), "the audit has ended");
+    if (!s->failed) {
+        sim_disk_cold_reads(fixture_host(d, 1), CHUNK_READ_US);
+    }
+
+    struct chunk_reads reads = {.sim_fixture = d};
+    reads.before = count_reads(&reads);
+    script_require(s, fixture_run_until(d, DAY_MS, has_read, &reads), "the sweep begins");
+    put_for(c, 5000);
+    script_log(s, "the sweep reads %" PRIu64 " pages in five seconds", count_reads(&reads));
+    script_expect(s, count_reads(&reads) <= SWEEP_READS / 2, "the sweep has not yielded to the clients");
+    put_for(c, 15000);
+    script_expect(s, count_reads(&reads) >= SWEEP_READS, "the clients starve the sweep");
     raw_close(c);
     fixture_abandon(d);
 }

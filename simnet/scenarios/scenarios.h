@@ -219,6 +219,7 @@
     X(cold_puts, "cold-puts", "I14, acknowledgements run only as far ahead as a cold state keeps up")                  \
     X(cold_follower, "cold-follower", "I14, a follower that seeks for each entry does not count as stalled")           \
     X(cold_audit, "cold-audit", "I19, the audit after a start yields to clients, unless it is awaited")                \
+    X(cold_sweep, "cold-sweep", "I19, a sweep that waits for the disk yields to clients, and still ends")              \
     X(warm_burst, "warm-burst", "after a pause, the puts of a warm node soon run ahead of its state again")            \
     X(small_credit, "small-credit", "I13, files below 1 MiB get their whole credit at once, up to a limit")            \
     X(guarded_put, "guarded-put", "I20, a checked put takes two round trips, and a refused one is not logged")         \
