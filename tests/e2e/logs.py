@@ -278,6 +278,14 @@ def loses_no_line_in_rotations(kind: str) -> None:
     assert logged_requests(text) == list(range(sum(load.result() for load in loads)))
 
 
+def keeps_all_rotated_logs(name: str) -> None:
+    log, weeks = Path(f"{name}.log"), 60
+    for week in range(weeks):
+        log.write_text(f"{week}\n")
+        rotate(log)
+    assert len(list(Path().glob(f"{log}.*.gz"))) == weeks - 1
+
+
 def check(case: Callable[[str], None], kinds: str) -> None:
     with ThreadPoolExecutor(9) as pool:
         list(pool.map(case, kinds.split()))
@@ -289,6 +297,7 @@ def main() -> None:
     assert shoal("put", "trust", "files/")  # The mount of an ordinary bucket logs a line.
     for case in survives_paused_reader, survives_full_disk, follows_rotation:
         check(case, "node serve s3 web etcd dns mount agent sync service")
+    check(keeps_all_rotated_logs, "audit")
     check(ends_with_its_reader, "sync")
     check(survives_its_reader, "node serve s3 web etcd dns mount agent")
     for case in (
