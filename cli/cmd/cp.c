@@ -170,7 +170,6 @@ static int copy_files(struct cli_args *args, struct copy_request *copy) {
     progress_init(&copy->progress, args->operands[count], PROGRESS_SIZE_UNKNOWN);
     copy->progress.enabled &= count > 1 && !cli_given(args, "quiet");
     progress_begin(&copy->progress, (struct progress_amount){.files = (uint64_t)count});
-    receipt_begin_bucket(&copy->receipt, shoal, names.new_name);
     for (int i = 0; i < count; i++) {
         int exit_code = CLI_USAGE;
         if (read_names(args, args->operands[i], &names) == CLI_END) {

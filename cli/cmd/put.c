@@ -321,7 +321,6 @@ static int put_send_alone(struct put_series *series, struct upload *upload, bool
         progress_init(upload->progress, upload->name, upload->expected_size);
         upload->progress->enabled &= !series->put->options.quiet;
     }
-    receipt_begin_bucket(&series->put->receipt, upload->shoal, upload->name);
     const int exit_code = put_send(series, upload, is_link);
     progress_clear(upload->progress);
     receipt_end_bucket(&series->put->receipt, upload->shoal);

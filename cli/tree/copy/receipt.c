@@ -46,13 +46,20 @@ static void read_bucket(struct receipt *r) {
     r->bucket_lookup = NULL;
 }
 
-void receipt_begin_bucket(struct receipt *r, struct shoal *shoal, const char *name) {
+/* Returns false if no lookup is needed. */
+static bool request_bucket(struct receipt *r, struct shoal *shoal, const char *name) {
     if (!r->is_shown || r->bucket[0] != '\0') {
-        return;
+        return false;
     }
     names_bucket(name, r->bucket);
     r->bucket_lookup = shoal_op_set_wait(shoal_bucket_list(shoal, r->bucket), BUCKET_WAIT_MS);
-    read_bucket(r);
+    return true;
+}
+
+void receipt_begin_bucket(struct receipt *r, struct shoal *shoal, const char *name) {
+    if (request_bucket(r, shoal, name)) {
+        read_bucket(r);
+    }
 }
 
 static void compare_with_buckets(struct receipt *r, struct shoal *shoal) {
@@ -69,8 +76,7 @@ static void compare_with_buckets(struct receipt *r, struct shoal *shoal) {
     shoal_op_free(op);
 }
 
-/* A late response still has the settings. It may already include this command's files, so the bucket is not new then.
- */
+/* A late response still has the settings, but it may include this command's files. */
 void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
     if (r->bucket_lookup) {
         shoal_op_set_wait(r->bucket_lookup, 0);
@@ -106,8 +112,9 @@ static const char *folder_of(const char *name, char out[2 * NAMES_TEXT_SIZE]) {
     return out;
 }
 
-void receipt_begin_file(const struct receipt *r, struct shoal *shoal, struct receipt_file *file) {
+void receipt_begin_file(struct receipt *r, struct shoal *shoal, struct receipt_file *file) {
     char folder[2 * NAMES_TEXT_SIZE];
+    const bool begins_bucket = request_bucket(r, shoal, file->name);
     if (r->is_shown) {
         file->previous = shoal_op_set_wait(shoal_stat(shoal, file->name, NULL), STAT_WAIT_MS);
     }
@@ -116,8 +123,9 @@ void receipt_begin_file(const struct receipt *r, struct shoal *shoal, struct rec
             shoal_list(shoal, folder_of(file->name, folder), SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
         shoal_op_set_wait(file->folder, LOOKUP_WAIT_MS);
     }
-    if (file->previous) {
-        (void)shoal_wait(file->previous);
+    const bool is_late = file->previous && shoal_wait(file->previous) == SHOAL_PENDING;
+    if (begins_bucket && !is_late) {
+        read_bucket(r);
     }
 }
 

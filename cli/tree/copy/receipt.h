@@ -50,9 +50,10 @@ void receipt_init(struct receipt *r, const struct cli_args *args);
 /* These two enclose changes through one handle. Only the first such pair has an effect. */
 void receipt_begin_bucket(struct receipt *r, struct shoal *shoal, const char *name);
 void receipt_end_bucket(struct receipt *r, struct shoal *shoal);
-/* These two enclose the change of one file, and are thread-safe. `stored` has its version, or is NULL after a
- * failure. The second returns true if it has warned of a folder with the same name. */
-void receipt_begin_file(const struct receipt *r, struct shoal *shoal, struct receipt_file *file);
+/* These two enclose the change of one file. The first also does the work of receipt_begin_bucket, in the same round
+ * trip; once that is done, both are thread-safe. `stored` has the file's version, or is NULL after a failure. The
+ * second returns true if it has warned of a folder with the same name. */
+void receipt_begin_file(struct receipt *r, struct shoal *shoal, struct receipt_file *file);
 bool receipt_end_file(struct receipt *r, struct receipt_file *file, const struct shoal_file *stored);
 void receipt_add_removed(struct receipt *r, const char *name);
 /* tree_sync calls these after its listings, and at its end. */
