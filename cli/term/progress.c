@@ -63,6 +63,11 @@ static void format_parts(const struct progress *p, uint64_t now_ms, char parts[P
     if (p->moved > 0) {
         (void)snprintf(parts[PART_RATE], PART_SIZE, "%s/s", rate);
     }
+    if (p->total.bytes == PROGRESS_SIZE_UNKNOWN && p->done.files > 0 && p->done.bytes == 0) {
+        (void)snprintf(parts[PART_FILES], PART_SIZE, "%" PRIu64 " file%s", p->done.files,
+                       p->done.files == 1 ? "" : "s");
+        return;
+    }
     if (p->total.bytes == PROGRESS_SIZE_UNKNOWN || (p->total.files == 0 && p->done.bytes > p->total.bytes)) {
         format_size(p->done.bytes, bytes);
         (void)snprintf(parts[PART_BYTES], PART_SIZE, "%s", bytes);

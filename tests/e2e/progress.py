@@ -94,6 +94,13 @@ def check_transfers() -> None:
     assert piped("put -r tree piped/").stderr == ""
 
 
+def check_counts() -> None:
+    """These commands begin before they know the total."""
+    for line in "rm -r piped/", "undo -r piped/":
+        assert drawn(line)[-1] == "piped/  5 files", line
+    assert drawn("rm -q -r piped/") == []
+
+
 def check_backups() -> None:
     """The swarm has an ordinary bucket and a file system."""
     for line in "put -d 4 tree/0 tree/1 tree/4 flat/", "bucket -d 4 create disk layout=fs", "put -d 4 tree/2 tree/3 disk/":
@@ -125,4 +132,5 @@ def overwrite(writer: int) -> None:
 with ThreadPoolExecutor(6) as writers:
     list(writers.map(overwrite, range(6)))
 check_transfers()
+check_counts()
 check_backups()

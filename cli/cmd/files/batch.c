@@ -12,6 +12,7 @@
 #include "cli/tree/copy/worker_pool.h"
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
+#include "cli/term/progress.h"
 #include "cli/tree/list/timed_listing.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -20,6 +21,7 @@ struct batch {
     const struct batch_params *params;
     char prefix[NAMES_TEXT_SIZE];
     struct worker_pool pool;
+    struct progress progress;      /* It has no total, because the changes begin during the listing. */
     char last[SHOAL_NAME_MAX + 1]; /* the previous name, or ""; a name's first entry shows whether it is removed */
     bool gone, is_selected;
     atomic_ullong done;       /* files, without the directories */
@@ -39,6 +41,7 @@ static int change_name(void *ctx, struct pool_worker *worker, void *arg) {
     int rc = shoal_finish(b->params->change(worker->shoal, job->name, &job->options));
     if (rc == 0 && !job->is_directory) {
         b->done++;
+        progress_finish(&b->progress, (struct progress_amount){.files = 1});
     }
     if (rc == 0 && b->params->verbose) {
         flockfile(stdout);
@@ -49,6 +52,9 @@ static int change_name(void *ctx, struct pool_worker *worker, void *arg) {
     const bool is_outdated = rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION;
     if (is_outdated && !b->params->at_ms) {
         return CLI_DONE;
+    }
+    if (rc != 0) {
+        progress_clear(&b->progress);
     }
     return cli_report_last(rc);
 }
@@ -159,10 +165,13 @@ int batch_run(struct cli_args *args, const struct batch_params *params) {
         return args->exit;
     }
 
+    progress_init(&b->progress, b->prefix, PROGRESS_SIZE_UNKNOWN);
+    b->progress.enabled &= !params->quiet && !params->verbose;
     pool_start(&b->pool, &(const struct pool_params){
                              .args = args, .interrupt_fd = -1, .work = change_name, .drop = free, .ctx = b});
     int exit_code = list_names(b, args);
     int failed = pool_finish(&b->pool);
+    progress_clear(&b->progress);
     exit_code = summarize(b, args, exit_code ? exit_code : failed);
     free(b);
     return exit_code;
