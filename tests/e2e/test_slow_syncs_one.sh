@@ -23,7 +23,8 @@ must_serve first 1 2 3
 wait_for 40 "the end of its leaderships" leads_none
 before=$(elections_won) || fail "no count of elections"
 must_serve second 1 2 3
-wait_for 40 "the slow disk in the status" status_has 1 '^ok.*node 3 has a slow disk'
+# Other tests can slow the real disk, and the note then names all nodes.
+until_true 90 status_has 1 '^ok.* 3 (has a|have) slow disk' || fail "the status lacks the slow disk: $(cat "$work/status")"
 [ "$(elections_won)" = "$before" ] || fail "leadership has returned to the slow node"
 ok "every request succeeds, and the status names the slow disk"
 

@@ -21,7 +21,7 @@
 #include "node/swarm/rescue/rivals_internal.h"
 #include "node/swarm/status/stalls_internal.h"
 
-#define SLOW_SYNC_MS 600 /* From here on, a node gives up its leaderships (node/groups/placement/balance.c). */
+#define SLOW_SYNC_MS 1000 /* As for chunks. A healthy disk that is busy stays below it. */
 #define FACTS_TIMEOUT_MS 1000
 
 typedef void fact_source(const struct roster *r, struct facts *out);
