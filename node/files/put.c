@@ -251,7 +251,7 @@ static void put_fire(struct timer *t) {
         put_progress(p);
     }
     if (now >
-        p->writer.progress_ms + groups_timeout_ms(f->params.groups, GROUPS_ANY, FILES_TIMEOUT_MS) + FILES_WATCH_MS) {
+        p->writer.progress_ms + groups_deadline_ms(f->params.groups, GROUPS_ANY, FILES_TIMEOUT_MS) + FILES_WATCH_MS) {
         put_time_out(p);
         return;
     }

@@ -175,6 +175,8 @@ uint32_t groups_sync_ms(const struct groups *g); /* See struct peer_ping. */
  * GROUPS_ANY, the slowest reachable node counts. */
 #define GROUPS_ANY UINT32_MAX
 uint64_t groups_timeout_ms(const struct groups *g, uint32_t group, uint64_t usual_ms);
+/* The same for all attempts together. They outlast a failed election, or the recovery of a transaction. */
+uint64_t groups_deadline_ms(const struct groups *g, uint32_t group, uint64_t usual_ms);
 /* Returns whether local free space is low, or several peers report a full disk. */
 bool groups_free_space_low(const struct groups *g);
 /* Returns whether this node leads the group, and its disk or its quorum has space only for commands that free some. */

@@ -205,7 +205,7 @@ static void part_blocked(struct transaction_part *part, const struct command_res
     } else if (memcmp(&part->holder.id, &tx->id, sizeof(tx->id)) == 0) {
         /* Two parts of this transaction conflict with each other, so waiting cannot help. */
         refuse(tx, which, ERR_INVALID);
-    } else if (now >= groups_timeout_ms(tx->txns->params.groups, GROUPS_ANY, tx->deadline_ms)) {
+    } else if (now >= groups_deadline_ms(tx->txns->params.groups, GROUPS_ANY, tx->deadline_ms)) {
         refuse(tx, which, ERR_BUSY);
     } else if (is_older(tx, &part->holder) ||
                now >= tx->blocked_ms + groups_timeout_ms(tx->txns->params.groups, GROUPS_ANY, TXNS_WAIT_MAX_MS)) {

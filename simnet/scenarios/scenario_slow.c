@@ -84,7 +84,7 @@ void scenario_slow_quorum(struct script *s) {
                                            .sync_us = syncs_us[i],
                                            .victim = 1 + (uint32_t)(s->seed % 3),
                                            .crash = s->seed % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS,
-                                           .crash_after_us = (s->seed + i) % 4 * 10 * SIM_SECOND});
+                                           .crash_after_us = prng_mix(s->seed + i) % (40 * SIM_SECOND)});
         fixture_end(d);
     }
 }

@@ -76,6 +76,10 @@ bool balance_is_slow(const struct replica *r, uint32_t node) {
     const struct raft_config *config = raft_config(r->raft);
     const uint32_t ratio = node == g->self ? SLOW_TO_KEEP : SLOW_TO_RECEIVE;
     const uint32_t sync_ms = peers_sync_ms(g->params.peers, node);
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    if (ping && ping->disk == DISK_HUNG) {
+        return true; /* Its log may be fast, and it is reachable between two hangs of its state. */
+    }
     for (uint32_t i = 0; i < config->count && sync_ms > ratio * FAST_SYNC_MS; i++) {
         const struct raft_replica *row = &config->replicas[i];
         if (sync_ms > ratio * peers_sync_ms(g->params.peers, row->node) && is_suited(g, row)) {

@@ -468,7 +468,7 @@ static void call_fire(struct timer *timer) {
     if (may_be_stale(c, now) && try_next_holder(c)) {
         return;
     }
-    const uint64_t deadline_ms = groups_timeout_ms(g, c->group, c->deadline_ms);
+    const uint64_t deadline_ms = groups_deadline_ms(g, c->group, c->deadline_ms);
     if (now >= deadline_ms || is_hopeless(c, now)) {
         call_finish(c, ERR_UNAVAILABLE, NULL, NULL, 0);
         return;

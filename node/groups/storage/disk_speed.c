@@ -140,3 +140,7 @@ uint64_t groups_timeout_ms(const struct groups *g, uint32_t group, uint64_t usua
     }
     return usual_ms + (uint64_t)SYNCS_PER_TIMEOUT * sync_ms;
 }
+
+uint64_t groups_deadline_ms(const struct groups *g, uint32_t group, uint64_t usual_ms) {
+    return groups_timeout_ms(g, group, groups_timeout_ms(g, group, usual_ms));
+}
