@@ -101,18 +101,6 @@ struct pending {
     struct buf expected; /* Its result, if it has a likeness and succeeds. */
 };
 
-/* Each kind of disk operation has its own queue, and is watched separately (disk_watchdog.c). */
-enum watch_kind {
-    WATCH_LOG,   /* Log batches. */
-    WATCH_STATE, /* Work for the state's writer: applies, and reads of uncommitted state. */
-    WATCH_READS, /* Reads of committed state. */
-    WATCHES
-};
-struct watch {
-    uint32_t under_way;
-    uint64_t ms; /* Time of the last completion, or at which the queue became non-empty. */
-};
-
 /* One replica's pending write to the log store: entries, its HARD row, or both. */
 struct persist_item {
     STAILQ_ENTRY(persist_item) link;
@@ -653,9 +641,6 @@ void defer_reconcile_cancel(struct replica *r);
 void defer_reconcile_soon(struct groups *g); /* Rechecks the replicas that are already queued. */
 void defer_balance(struct groups *g);        /* Reviews the leaderships now. */
 void defer_balance_soon(struct groups *g);   /* Reviews them within a second. */
-
-/* disk_watchdog.c */
-void watch_begin(struct groups *g, enum watch_kind kind);
 
 /* admission.c */
 enum disk_level admission_level_of(const struct groups *g, uint32_t node);

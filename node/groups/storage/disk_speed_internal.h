@@ -1,4 +1,4 @@
-/* The measured speed of the local disk and of other nodes' disks. */
+/* The pending operations of the local disk, and the measured speed of all nodes' disks. */
 #ifndef SHOAL_DISK_SPEED_INTERNAL_H
 #define SHOAL_DISK_SPEED_INTERNAL_H
 
@@ -7,6 +7,18 @@
 
 struct groups;
 struct replica;
+
+/* Each kind of disk operation has its own queue, and is watched separately (disk_watchdog.c). */
+enum watch_kind {
+    WATCH_LOG,   /* Log batches. */
+    WATCH_STATE, /* Work for the state's writer: applies, and reads of uncommitted state. */
+    WATCH_READS, /* Reads of committed state. */
+    WATCHES
+};
+struct watch {
+    uint32_t under_way;
+    uint64_t ms; /* Time of the last completion, or at which the queue became non-empty. */
+};
 
 struct disk_record {
     uint64_t position; /* Of the log, when its watch last began or restarted. */
@@ -20,6 +32,7 @@ struct disk_record {
     bool hangs, keeps_hanging;
 };
 
+void watch_begin(struct groups *g, enum watch_kind kind);
 /* Returns the longest disk_partly_stalled_ms() of any environment (disk_watchdog.c). */
 uint64_t watch_longest_stall_ms(const struct groups *g);
 /* Call it when a write to the log has completed, before its watch is restarted. */
