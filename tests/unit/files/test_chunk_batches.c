@@ -57,6 +57,11 @@ void groups_query_local(struct groups *g, uint32_t group, const struct query *qu
     cb(ctx, ERR_NOT_FOUND, NULL, NULL, 0);
 }
 
+uint64_t groups_timeout_ms(const struct groups *g, uint32_t group, uint64_t usual_ms) {
+    (void)g, (void)group;
+    return usual_ms;
+}
+
 bool sweep_spare(struct chunks *c, const struct digest *digest) {
     (void)c;
     f.order[f.queued] = (char)digest->bytes[0];
