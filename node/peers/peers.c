@@ -115,6 +115,7 @@ static void ping_fire(struct timer *timer) {
     /* The two times are equal if this node was unfit in the previous round, and so sent no pings. */
     round.is_urgent = p->unfit_ms == p->pinged_ms || round.ping.disk != p->last_ping.disk ||
                       round.ping.fork != p->last_ping.fork || round.ping.sync_ms != p->last_ping.sync_ms ||
+                      (round.ping.lag_s > 0) != (p->last_ping.lag_s > 0) ||
                       reach_lists_differ(&round.ping, &p->last_ping);
     round.has_new_figures = pruning_figures_differ(&round.ping, &p->last_ping);
     pruning_begin_round(p, fit);

@@ -131,6 +131,7 @@ struct peer_ping {
     uint64_t usable_bytes; /* of chunks that still fit there; 0: none, or unknown; needs FEATURE_RECODING */
     enum fork_mark fork;   /* FORK_SUSPENDED and FORK_YIELDED suspend the receiver too; needs FEATURE_RIVALS */
     uint32_t sync_ms;      /* that a write to the sender's log lately took; 0: it is fast; needs FEATURE_SYNC_TIMES */
+    uint32_t lag_s;        /* for which a committed entry has waited for the sender's state; likewise */
 };
 struct peer_usage {
     uint32_t node;

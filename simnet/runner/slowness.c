@@ -14,7 +14,7 @@
 #define CALL_US (180 * (uint64_t)SIM_SECOND)
 #define SYNC_US_MIN (200 * SIM_MS)
 #define SEEK_US (10 * SIM_MS)
-#define COLD_PAGES 512 /* Their seeks take as long as a node needs to read a large state in sequence. */
+#define COLD_PAGES 4096
 
 /* Each client repeats these requests. Its file has the name 0, and after a move the name 1. */
 static const struct {

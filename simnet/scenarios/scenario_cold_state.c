@@ -102,6 +102,67 @@ void scenario_cold_follower(struct script *s) {
     fixture_abandon(d);
 }
 
+static bool leads_the_group(const void *ctx) {
+    const struct catching_up *c = ctx;
+    return fixture_info(c->sim_fixture, 3, c->group).leading;
+}
+
+static bool leads_any_arc(const void *ctx) {
+    struct catching_up each = *(const struct catching_up *)ctx;
+    for (each.group = 1; each.group <= 8; each.group++) {
+        if (leads_the_group(&each)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool leads_no_arc(const void *ctx) {
+    return !leads_any_arc(ctx);
+}
+
+static void expect_prompt_puts(struct raw_client *c) {
+    struct sim_fixture *d = c->sim_fixture;
+    for (unsigned i = 0; i < 15; i++) {
+        const uint64_t longest_ms = put_many(c, WRITERS, SMALL_SIZE);
+        script_expect(d->script, longest_ms < WAIT_MAX_MS, "a put waits %" PRIu64 " ms for a cold leader", longest_ms);
+        fixture_run_for(d, 1000);
+    }
+}
+
+/* The node's log catches up at once, and the balance of leaders would give it its arcs back. */
+void scenario_cold_leader(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 3});
+    struct catching_up up = {.sim_fixture = d, .group = 1};
+    fixture_run_for(d, 4 * PAUSE_MS);
+    while (up.group < 8 && !leads_the_group(&up)) {
+        up.group++;
+    }
+    script_require(s, leads_the_group(&up), "the node leads an arc");
+    struct raw_client *c = raw_connect(d, 1, 1);
+    fixture_stop(d, 3);
+    (void)put_many(c, PUTS, SMALL_SIZE);
+    if (!s->failed) {
+        sim_disk_cold_state(fixture_host(d, 3), 4 * SEEK_US, SIM_COLD_PAGES_MAX);
+    }
+    fixture_start(d, 3);
+    expect_prompt_puts(c);
+    fixture_stop(d, 2);
+    script_expect(s, leads_no_arc(&up), "a stopping node hands over to a cold one");
+    fixture_start(d, 2);
+    fixture_run_for(d, PAUSE_MS);
+
+    fixture_pause_one(d, 1, WAIT_MAX_MS); /* The cold node campaigns first. */
+    fixture_crash(d, 2, SIM_CRASH_PROCESS);
+    script_require(s, fixture_run_until(d, 2 * WAIT_MAX_MS, leads_any_arc, &up), "the cold node wins an election");
+    script_expect(s, fixture_run_until(d, 4 * WAIT_MAX_MS, leads_no_arc, &up), "a cold node keeps its leadership");
+    expect_prompt_puts(c);
+    (void)fixture_run_until(d, 600000, leads_the_group, &up);
+    script_expect(s, leads_the_group(&up), "a node that has caught up gets no leadership");
+    raw_close(c);
+    fixture_abandon(d);
+}
+
 /* The limit falls during a pause, but a warm state raises it with the first puts of a burst. */
 void scenario_warm_burst(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1, .bits = 1, .replicas = 1});

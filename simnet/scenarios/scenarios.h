@@ -218,6 +218,7 @@
     X(forward_memory, "forward-memory", "I13, a forwarder keeps a chunk in memory until it is fetched, or 1 s")        \
     X(cold_puts, "cold-puts", "I14, acknowledgements run only as far ahead as a cold state keeps up")                  \
     X(cold_follower, "cold-follower", "I14, a follower that seeks for each entry does not count as stalled")           \
+    X(cold_leader, "cold-leader", "I14, a node leads only after its state has caught up with its logs")                \
     X(cold_audit, "cold-audit", "I19, the audit after a start yields to clients, unless it is awaited")                \
     X(cold_sweep, "cold-sweep", "I19, a sweep that waits for the disk yields to clients, and still ends")              \
     X(warm_burst, "warm-burst", "after a pause, the puts of a warm node soon run ahead of its state again")            \

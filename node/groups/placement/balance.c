@@ -6,6 +6,7 @@
  * clock works correctly, but the clock suggests a neglected machine, and a leader's faults affect all clients.
  *
  * A node whose disk is much slower than another voter's does not lead, because every request would wait for it.
+ * Neither does one whose state is far behind its logs.
  *
  * A far node (node/peers/distance.c) does not lead a group whose other voters have a majority without far nodes.
  *
@@ -22,6 +23,7 @@
 #define SLOW_TO_RECEIVE 2
 #define SLOW_TO_KEEP 4
 #define FAST_SYNC_MS 150
+#define LAG_TO_KEEP_S 5 /* A node with any lag receives no leadership. */
 
 /* A node that is out may be unable to send the snapshot that its replacement needs. */
 static bool is_out(const struct groups *g, uint32_t node) {
@@ -71,6 +73,28 @@ static bool is_suited(const struct groups *g, const struct raft_replica *row) {
     return is_eligible(g, row) && !is_full(g, row->node);
 }
 
+static uint32_t lag_s_of(const struct groups *g, uint32_t node) {
+    if (node == g->self) {
+        return groups_lag_s(g);
+    }
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    return ping ? ping->lag_s : 0;
+}
+
+static bool lags_beside_voter(const struct replica *r, uint32_t node) {
+    const struct groups *g = r->groups;
+    const struct raft_config *config = raft_config(r->raft);
+    if (lag_s_of(g, node) < (node == g->self ? LAG_TO_KEEP_S : 1)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (lag_s_of(g, config->replicas[i].node) == 0 && is_suited(g, &config->replicas[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool balance_is_slow(const struct replica *r, uint32_t node) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
@@ -86,7 +110,7 @@ bool balance_is_slow(const struct replica *r, uint32_t node) {
             return true;
         }
     }
-    return false;
+    return lags_beside_voter(r, node);
 }
 
 /* Returns whether an eligible voter has been reachable for long enough, and has caught up. */
@@ -205,7 +229,7 @@ static uint64_t successor(const struct replica *r, const struct raft_status *sta
     unsigned count = groups_placed(r->groups, r->group, &nodes);
     for (unsigned i = 0; i < count; i++) {
         const struct raft_replica *row = raft_config_find_node(config, nodes[i]);
-        if (is_eligible(r->groups, row) && is_ready(r->groups, status, row)) {
+        if (is_eligible(r->groups, row) && is_ready(r->groups, status, row) && !balance_is_slow(r, row->node)) {
             return row->id;
         }
     }

@@ -55,6 +55,40 @@ uint32_t groups_sync_ms(const struct groups *g) {
     return (uint32_t)MIN(g->speed.usual.took_ms, PEER_SYNC_MS_MAX);
 }
 
+uint32_t groups_lag_s(const struct groups *g) {
+    return groups_has_feature(g, FEATURE_SYNC_TIMES) ? g->speed.lag.seconds : 0;
+}
+
+/* Returns the number of entries that only wait for the state. */
+static uint64_t count_unapplied(const struct replica *r) {
+    if (!r || (r->apply == APPLY_IDLE && !replica_can_apply(r))) {
+        return 0;
+    }
+    return saturating_sub(replica_applicable_index(r), r->applied);
+}
+
+/* A cold state seeks for each entry, so it can be minutes behind a log that has caught up. This times the last entry of
+ * the replica that is furthest behind. */
+static void note_lag(struct groups *g) {
+    struct state_lag *lag = &g->speed.lag;
+    const struct replica *timed = g->replicas[lag->group];
+    if (count_unapplied(timed) > 0 && timed->applied < lag->index) {
+        lag->seconds++;
+        defer_balance_soon(g);
+        return;
+    }
+
+    uint64_t most = 0;
+    *lag = (struct state_lag){0};
+    for (uint32_t group = 0; group < g->count; group++) {
+        const uint64_t count = count_unapplied(g->replicas[group]);
+        if (count > most) {
+            most = count;
+            *lag = (struct state_lag){.group = group, .index = g->replicas[group]->applied + count};
+        }
+    }
+}
+
 static void note_stall(struct disk_record *s, uint64_t stalled_ms, uint64_t elapsed_ms) {
     const bool hangs = stalled_ms >= DISK_HUNG_MS;
     if (hangs && !s->hangs) {
@@ -92,6 +126,9 @@ void groups_review_disk(struct groups *g) {
         note_stall(s, watch_longest_stall_ms(g), now_ms - s->reviewed_ms);
     }
     s->reviewed_ms = now_ms;
+    if (g->running && !g->stopped) {
+        note_lag(g);
+    }
 
     const bool is_idle = g->watches[WATCH_LOG].under_way == 0 && STAILQ_EMPTY(&g->log.gathered);
     if (s->probe_ms != 0 && now_ms >= s->probe_ms && is_idle && g->running && !g->stopped) {

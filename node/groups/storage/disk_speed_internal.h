@@ -30,6 +30,11 @@ struct disk_record {
     uint64_t reviewed_ms;
     uint64_t owed_ms; /* The time for which the disk has lately hung, less that for which it has worked. */
     bool hangs, keeps_hanging;
+
+    struct state_lag {
+        uint32_t group, seconds;
+        uint64_t index; /* A committed entry of the group, which has waited that long. */
+    } lag;
 };
 
 void watch_begin(struct groups *g, enum watch_kind kind);
