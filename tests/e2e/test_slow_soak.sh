@@ -6,7 +6,7 @@
 (: <>/dev/fuse && command -v fusermount3 && command -v nft) >/dev/null 2>&1 || skip 'it needs fuse3, nftables and /dev/fuse'
 unshare --mount --net --pid --fork --mount-proc true 2>/dev/null || skip 'it needs root, for namespaces'
 
-old=$TOOLS/shoal-216dff9a
-sh "$e2e/build_release.sh" 216dff9a "$old" || exit
+old=$TOOLS/shoal-41c013be
+sh "$e2e/build_release.sh" 41c013be "$old" || exit
 seed=$(sh "$e2e/../sample.sh" number soak)
 python3 "$e2e/../soak/run.py" "$SHOAL" --old "$old" --seconds 120 --seed "$seed" --suspend "$TOOLS/libsuspend.so"

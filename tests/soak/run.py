@@ -25,7 +25,7 @@ from routes import S3, Commands, Etcd, Jobs, Mounts  # noqa: E402
 from services import MOUNTS, Services  # noqa: E402
 from swarm import LAYOUTS, Swarm  # noqa: E402
 
-OLD_RELEASE = "216dff9a"  # 0.7.0
+OLD_RELEASE = "41c013be"  # 0.8.0
 ARCHIVE_FILES = 24
 
 
@@ -166,7 +166,7 @@ def parse_arguments():
 
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=path, help="the program to test, such as build/dev/shoal")
-    parser.add_argument("--old", type=path, help="start with this program of release 0.7.0 (default: build it)")
+    parser.add_argument("--old", type=path, help="start with this program of release 0.8.0 (default: build it)")
     parser.add_argument("--seconds", type=positive, default=3600, help="inject faults for this long (default: 3600)")
     parser.add_argument("--seed", type=int, default=random.randrange(10**9), help="repeat the faults of this seed")
     parser.add_argument("--rate", type=positive, default=2, help="limit each route's writes a second (default: 2)")
