@@ -134,6 +134,7 @@ static inline void sample_pings(struct samples *s) {
                              false,
                              0,
                              FORK_NONE,
+                             0,
                              0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
@@ -160,6 +161,7 @@ static inline void sample_pings(struct samples *s) {
                               false,
                               0,
                               FORK_NONE,
+                              0,
                               0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
