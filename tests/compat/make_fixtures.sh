@@ -152,6 +152,10 @@ abandons_others() {
     shoal 1 abandon --yes 2 3 >/dev/null 2>&1
 }
 
+has_key() { # SPACE KEY
+    shoal 1 kv get "$1" "$2" >/dev/null 2>&1
+}
+
 start_founded() {
     rm -r "${work:?}/1"
     cp -a "$work/founded" "$work/1"
@@ -259,6 +263,16 @@ must backup --space etcd "$work/backup-space"
 stop_unpacked
 pack "$out/etcd.tar.xz" 1
 pack "$out/clients.tar.xz" backup backup-space restored-era state-home
+
+start_founded
+must bucket create published public=yes expire=7d
+must service register gone 127.0.0.1:1 --check tcp --every 100ms --remove-after 1s
+wait_for 60 "the record of the removal" has_key service-removals gone
+# shellcheck disable=SC2016 # expanded by the check's shell
+(cd / && PATH=/usr/bin:/bin && must service register kept 127.0.0.1:1 --check 'test "$IS_REPAIRED"' --every 100ms --remove-after never)
+signal KILL "$(pgrep -of "$work/1 .*register kept")" # The process that runs the checks outlives its node.
+stop_unpacked
+pack "$out/rules.tar.xz" 1
 
 start_founded
 echo the-last-record | must put - files/last

@@ -52,6 +52,7 @@ COMMANDS = [
     ("shape", "undo new/file", ""),
     ("shape", "bucket set new versions=2", ""),
     ("shape", "bucket stat kept", ""),
+    ("shape", "bucket create open public=yes expire=7d", ""),
     ("shape", "kv put new key value", ""),
     ("shape", "kv get config color", ""),
     ("shape", "kv ls config", ""),
