@@ -22,7 +22,7 @@ static int compare_keys(const void *left, const void *right) {
     return (a > b) - (a < b);
 }
 
-static void sort_keys(struct key_set *set) {
+void key_set_sort(struct key_set *set) {
     if (!set->is_sorted) {
         qsort(set->keys, set->count, sizeof(*set->keys), compare_keys);
         set->is_sorted = true;
@@ -33,7 +33,7 @@ bool key_set_has(struct key_set *set, uint64_t key) {
     if (set->count == 0) {
         return false;
     }
-    sort_keys(set);
+    key_set_sort(set);
     return bsearch(&key, set->keys, set->count, sizeof(key), compare_keys) != NULL;
 }
 
@@ -41,7 +41,7 @@ size_t key_set_count_distinct(struct key_set *set) {
     if (set->count == 0) {
         return 0;
     }
-    sort_keys(set);
+    key_set_sort(set);
     size_t count = 1;
     for (size_t i = 1; i < set->count; i++) {
         count += set->keys[i] != set->keys[i - 1];

@@ -8,7 +8,8 @@
 
 #define DEVICE_SHIFT 32 /* Inode numbers rarely reach these bits of a key. */
 #define SECTOR_SIZE 512
-#define IMAGE_SIZE_MIN (256 * 1024) /* VeraCrypt's smallest container is a little larger. */
+#define IMAGE_SIZE_MIN (256 * 1024)            /* VeraCrypt's smallest container is a little larger. */
+#define SNAPSHOT_PAUSE_NS (60 * NS_PER_SECOND) /* No snapshot takes this long from one file to the next. */
 
 struct stamp_pair {
     struct file_stamp source, copy; /* all zeros if one is unknown */
@@ -130,15 +131,36 @@ static bool shows_snapshot(const struct plan_input *in) {
     return are_most;
 }
 
+/* Returns the last ctime of the series that has changed most files. */
+static uint64_t find_end_of_snapshot(const struct plan_input *in) {
+    struct key_set times = {0};
+    for (size_t i = 0; i < in->source->count; i++) {
+        const struct tree_entry *entry = in->source->all[i];
+        struct stamp_pair row;
+        if (find_row(in->past, entry, &row) && may_have_new_link(in->past, entry, row.source)) {
+            key_set_add(&times, entry->ctime_ns);
+        }
+    }
+    key_set_sort(&times);
+    size_t last = (times.count - 1) / 2;
+    while (last + 1 < times.count && times.keys[last + 1] - times.keys[last] < SNAPSHOT_PAUSE_NS) {
+        last++;
+    }
+    const uint64_t end_ns = times.keys[last];
+    key_set_clear(&times);
+    return end_ns;
+}
+
 /* A snapshot is no edit. It may hide one, so disk images are still compared. */
 static void accept_new_links(const struct plan_input *in) {
     if (!shows_snapshot(in)) {
         return;
     }
+    const uint64_t end_ns = find_end_of_snapshot(in);
     for (size_t i = 0; i < in->source->count; i++) {
         const struct tree_entry *entry = in->source->all[i];
         struct stamp_pair row;
-        if (may_be_disk_image(entry)) {
+        if (may_be_disk_image(entry) || entry->ctime_ns > end_ns) {
             continue;
         }
         if (find_row(in->past, entry, &row) && may_have_new_link(in->past, entry, row.source)) {

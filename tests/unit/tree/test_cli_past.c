@@ -11,6 +11,7 @@
 #include "cli/bucket/losses.h"
 #include "cli/sync/base_file.h"
 #include "cli/tree/plan/past.h"
+#include "node/base/time_units.h"
 #include "node/system/system.h"
 #include "tests/unit/scratch.h"
 
@@ -201,6 +202,25 @@ static size_t count_compared_after_new_ctime(const char *inodes, uint64_t size, 
 TEST(a_new_ctime_of_most_files_is_a_snapshot_if_they_are_linked) {
     assert_int_equal(count_compared_after_new_ctime("123", 1000, false), 0);
     assert_int_equal(count_compared_after_new_ctime("111123-", 1000, false), 0);
+}
+
+TEST(a_file_that_has_changed_after_a_slow_snapshot_is_compared) {
+    static const uint64_t seconds[] = {1, 3600, 3650, 3700, 3750, 3800, 7200};
+    struct sync_case c;
+    begin(&c, PLAN_STORE, false);
+    prepare_inodes(&c, "1234567", 1000);
+    (void)decide(&c);
+
+    prepare_inodes(&c, "1234567", 1000);
+    for (size_t i = 1; i < c.source.count; i++) {
+        c.source.all[i]->link_count = 2;
+        c.source.all[i]->ctime_ns += seconds[i - 1] * NS_PER_SECOND;
+    }
+    (void)decide(&c);
+    for (size_t i = 1; i < c.source.count; i++) {
+        assert_int_equal(c.source.all[i]->hints.is_marked, i == c.source.count - 1);
+    }
+    end(&c);
 }
 
 TEST(disk_images_are_compared_after_a_snapshot_however_many_they_are) {
