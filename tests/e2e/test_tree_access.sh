@@ -92,3 +92,9 @@ commands='tree back'
 as_user put new docs/f
 replaces "a stored ACL cannot name the old group, so the file stays" \
     'refused: the old text 4000 user::rw- group::rw- other::---' chgrp 4000 out/docs/f
+replaces "so does a private file" 'refused: the old text 4000 user::rw- group::--- other::---' \
+    sh -c 'chgrp 4000 out/docs/f && chmod 600 out/docs/f'
+replaces "and one that only its group may write" 'refused: the old text 4000 user::rw- group::rw- other::r--' \
+    sh -c 'chgrp 4000 out/docs/f && chmod 664 out/docs/f'
+replaces "a public file is replaced as if it were missing" 'new 0 user::rw- user:1002:rw- group::rw- mask::rw- other::---' \
+    sh -c 'chgrp 4000 out/docs/f && chmod 644 out/docs/f'

@@ -99,6 +99,12 @@ static struct file_xattr acl_of(const struct file_metadata *m) {
     return has_acl && fs_acl_valid(acl.value, acl.size) ? acl : (struct file_xattr){0};
 }
 
+/* Everyone may read the file, and its group has no rights of its own. */
+static bool is_public(const struct stat *st, const struct file_metadata *m) {
+    const struct file_xattr acl = acl_of(m);
+    return acl.size == 0 && (st->st_mode & S_IROTH) && mode_for_other_group(st->st_mode, &acl) == st->st_mode;
+}
+
 void replace_leave_acl(struct file_metadata *m) {
     file_xattrs_remove(m->xattrs, &m->xattrs_size, XATTR_ACCESS_ACL);
     m->flags |= METADATA_MORE_XATTRS;
@@ -124,9 +130,12 @@ static int inherit(const struct replaced_file *old, const struct stat *st, const
     struct file_xattr acl = acl_of(keeps_acl ? was : m);
     const uint32_t mode = owner_error != 0 ? mode_for_other_group(wanted, &acl) : wanted;
     if (mode != wanted && !may_narrow) {
-        replace_leave_acl(m);
         /* The next run would remove an ACL that differs from a stored one. */
-        return keeps_acl && name_old_group(fd, wanted, &acl, st->st_gid) ? 0 : REPLACE_FOREIGN_GROUP;
+        if (keeps_acl && name_old_group(fd, wanted, &acl, st->st_gid)) {
+            replace_leave_acl(m);
+            return 0;
+        }
+        return is_public(st, was) ? 0 : REPLACE_FOREIGN_GROUP;
     }
     if (owner_error != 0) {
         acl.size = 0;

@@ -13,7 +13,7 @@ struct replaced_file {
     bool keeps_mode;   /* even if the download has one */
     bool keeps_xattrs; /* The download must then have none. */
     /* The next run would restore a narrowed mode, and so give the rights of the old group to the new one. An ACL names
-     * the old group instead, or the result is REPLACE_FOREIGN_GROUP. */
+     * the old group instead. If none can, the result is REPLACE_FOREIGN_GROUP, unless the old file is public. */
     bool restores_mode;
 };
 
