@@ -72,7 +72,8 @@ for bucket in plain/a/ tree/a/ locked/a/ secret/; do
     before=$(stat -c %i b/kept/2)
     mv a/kept a/renamed
     must sync --two-way a "$folder"
-    syncs "a rename arrives" 0 '.fetched == 5 and .trashed == 5 and .already_stored == .size' b
+    syncs "a rename arrives" 0 '.fetched == 5 and .trashed == 5 and .already_stored == .size' b -v
+    holds "an old path is listed before a new one" [ "$(jq '[.actions[].action] | . == sort' "$work/stdout")" = true ]
     holds "a renamed file is rewritten" [ "$(stat -c %i b/renamed/2)" = "$before" ]
     holds "it has lost an attribute" [ "$(getfattr --only-values -n user.colour b/renamed/2)" = red ]
     agree "the rename has left nothing behind"

@@ -347,11 +347,17 @@ static bool has_trashed_file(const struct merge_item *item) {
 
 static void record(struct two_way_pass *pass, bool has_bookmark) {
     EACH_ITEM(item, pass) {
-        if (item->state == ITEM_APPLIED) {
+        if (item->state == ITEM_APPLIED && !item->is_source) {
             report_step(pass, item);
         }
         if (has_trashed_file(item)) {
             pass->sync->unthinned_bytes += item->entry[SIDE_LOCAL]->size + TRASH_ENTRY_BYTES;
+        }
+    }
+    /* A script that follows the actions must see the new path of a file before the end of its old one. */
+    EACH_ITEM(item, pass) {
+        if (item->state == ITEM_APPLIED && item->is_source) {
+            report_step(pass, item);
         }
     }
     moves_find_missed_edits(&pass->merge, notice_rename, pass->sync);
