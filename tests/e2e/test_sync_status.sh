@@ -110,6 +110,10 @@ shows "a deleted directory that stays needs attention" b '.problems.failure == 1
 
 log_in_as reader --allow read
 expect 0 "a login that may only read still syncs" "$SHOAL" sync -s reader --two-way c "$folder"
+expect 1 "without a refused request" grep 'client reader: .*permission denied' 1.log
+log_in_as contributor --write-prefix "$folder"
+expect 0 "a reader that may write this folder" "$SHOAL" sync -s contributor --two-way contributed "$folder"
+holds "stores its record" has_machines 'any(.directory == "contributed")'
 
 must kv put docs/family/.shoal-sync fixture "$(cat "$compat/sync-status-1/record")"
 must kv put docs/family/.shoal-sync later '{"format":2,"machine":"later"}'
