@@ -17,7 +17,7 @@
 #include "cli/backup/saved_bucket.h"
 #include "cli/bucket/copy.h"
 #include "cli/bucket/keys.h"
-#include "cli/term/web_spaces.h"
+#include "cli/term/unsaved_spaces.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -60,7 +60,7 @@ static int end_search(struct shoal_op *op, int status, const char *kind, const c
 static int check_empty_space(struct shoal *shoal, const struct shoal_space *space) {
     const struct shoal_key *key;
     int status;
-    if (space->keys == 0 || is_web_space(space->name)) {
+    if (space->keys == 0 || is_unsaved_space(space->name)) {
         return CLI_DONE;
     }
     struct shoal_op *op = shoal_kv_list(shoal, space->name, "", NULL);

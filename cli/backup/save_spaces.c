@@ -3,7 +3,7 @@
 
 #include "cli/backup/save.h"
 #include "cli/backup/saved_bucket.h"
-#include "cli/term/web_spaces.h"
+#include "cli/term/unsaved_spaces.h"
 #include "crypto/errors.h"
 
 #define SPACE_ATTEMPTS_MAX 10
@@ -76,7 +76,7 @@ int save_spaces(const struct save_params *params, const char *only, struct catal
     int status = 0, rc = CLI_DONE;
     *ret_leased_keys = 0;
     while ((status = shoal_space_next(op, &space)) == 0) {
-        if (is_web_space(space->name) || (only && strcmp(space->name, only) != 0)) {
+        if (is_unsaved_space(space->name) || (only && strcmp(space->name, only) != 0)) {
             continue;
         }
         save_end_part(params, "list of", "spaces");

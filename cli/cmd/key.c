@@ -13,7 +13,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
-#include "cli/term/web_spaces.h"
+#include "cli/term/unsaved_spaces.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/system/console.h"

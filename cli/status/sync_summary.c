@@ -186,8 +186,3 @@ bool sync_space_name(const char *folder, char out[SHOAL_SPACE_NAME_MAX + 1]) {
     const int size = snprintf(out, SHOAL_SPACE_NAME_MAX + 1, "%s%s", folder, &SYNC_SPACE_SUFFIX[1]);
     return size <= SHOAL_SPACE_NAME_MAX;
 }
-
-bool sync_is_space(const char *name) {
-    const char *last = strrchr(name, '/');
-    return last && strcmp(last, SYNC_SPACE_SUFFIX) == 0;
-}

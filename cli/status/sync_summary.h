@@ -5,10 +5,10 @@
 
 #include "cli/lib/shoal.h"
 #include "cli/term/json.h"
+#include "cli/term/unsaved_spaces.h"
 
 #define SYNC_SUMMARY_FORMAT 1
 #define SYNC_SUMMARY_SIZE_MAX 65536 /* bytes of its encoding */
-#define SYNC_SPACE_SUFFIX "/.shoal-sync"
 #define SYNC_TEXT_SIZE 384
 #define SYNC_EXAMPLES_MAX 5
 #define SYNC_MACHINES_MAX 256 /* that are shown for one folder */
@@ -66,7 +66,6 @@ bool sync_summary_decode(const char *bytes, size_t size, struct sync_summary *ou
 
 /* Writes the name of a folder's space. Returns false if that would be too long. */
 bool sync_space_name(const char *folder, char out[SHOAL_SPACE_NAME_MAX + 1]);
-bool sync_is_space(const char *name);
 /* Writes the members last_sync, last_success, fetch_files, fetch_bytes, needs_attention and problems. */
 void sync_summary_put_json(struct json_writer *json, const struct sync_summary *summary);
 

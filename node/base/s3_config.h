@@ -12,7 +12,7 @@
 #define S3_NOTIFY_ROW "notify/"
 #define S3_NOTIFY_ROW_FORMAT S3_NOTIFY_ROW "%s/%" PRIu64
 
-#define WEB_SPACES "s3-system/web-" /* the sessions and share links of dashboards; see cli/term/web_spaces.h */
+#define WEB_SPACES "s3-system/web-" /* the sessions and share links of dashboards; see cli/term/unsaved_spaces.h */
 
 /* For `shoal key review` (cli/bucket/review.h). */
 #define S3_REVIEW_ROWS "review/"

@@ -153,3 +153,8 @@ for i in $(seq 256); do
 done
 must sync --two-way f docs/crowd/
 holds "a new record replaces the oldest" has_machines 'map(select(.folder == "docs/crowd/")) | length == 256 and all(.id != "1")'
+
+must backup backup
+must sync --two-way f docs/crowd/
+must restore --merge backup
+expect 0 "a merged backup finds no conflict in the records" [ -z "$(shoal 1 space ls | grep conflict)" ]

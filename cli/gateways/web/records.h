@@ -1,4 +1,4 @@
-/* Records that expire: sessions and share links, as JSON values in the spaces of cli/term/web_spaces.h.
+/* Records that expire: sessions and share links, as JSON values in the spaces of cli/term/unsaved_spaces.h.
  *
  * They outlast the longest lease. A key therefore begins with its expiry, and each new record deletes some expired
  * ones. The dashboard's own handle reads and writes them. */
@@ -6,7 +6,7 @@
 #define SHOAL_WEB_RECORDS_H
 
 #include "cli/gateways/web/request.h"
-#include "cli/term/web_spaces.h"
+#include "cli/term/unsaved_spaces.h"
 
 #define WEB_EXPIRY_DIGITS 12 /* hexadecimal; milliseconds since 1970 */
 

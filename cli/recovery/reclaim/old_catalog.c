@@ -7,7 +7,7 @@
 #include "cli/backup/save.h"
 #include "cli/backup/saved_bucket.h"
 #include "cli/recovery/reclaim/old_state.h"
-#include "cli/term/web_spaces.h"
+#include "cli/term/unsaved_spaces.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/fs_backup.h"
@@ -240,13 +240,13 @@ static void add_space(void *ctx, const char *name, const struct space_state *sta
                                       .history_changes_max = most.changes,
                                       .history_bytes_max = most.bytes,
                                       .has_history_settings = !schema_is_blank(&space_history_schema, &state->history)};
-    if (!is_web_space(name)) {
+    if (!is_unsaved_space(name)) {
         add_entry(ctx, catalog_key("space", name, NULL), save_describe_space(&space, state->revision));
     }
 }
 
 static void add_key(void *ctx, const char *space, struct space_text key, struct space_bytes value, uint64_t revision) {
-    if (!is_web_space(space)) {
+    if (!is_unsaved_space(space)) {
         add_entry(
             ctx, record_text(record_pack("[sss%]", "space", space, key.bytes, key.size)),
             record_pack("{soso}", "value", record_hex(value.bytes, value.size), "revision", record_number(revision)));

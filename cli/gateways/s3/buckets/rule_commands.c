@@ -6,7 +6,7 @@
 #include "cli/gateways/s3/buckets/effects.h"
 #include "cli/gateways/s3/buckets/rule_change.h"
 #include "cli/term/command.h"
-#include "cli/term/web_spaces.h"
+#include "cli/term/unsaved_spaces.h"
 
 #define LOOKUP_MS 3000 /* These rows are in arcs that 'stat' does not need otherwise. */
 
