@@ -118,9 +118,10 @@ static struct shoal_op *send_copy(struct shoal *shoal, const struct copy_request
 }
 
 static int copy_file(const struct cli_args *args, struct shoal *shoal, struct copy_request *copy,
-                     const struct copy_names *names) {
+                     const struct copy_names *names, struct shoal_op *previous) {
     const bool keeps_base = names_is_folder(args->operands[args->operand_count - 1]);
-    struct receipt_file file = {.name = names->new_name, .source = keeps_base ? NULL : names->old_name};
+    struct receipt_file file = {
+        .name = names->new_name, .source = keeps_base ? NULL : names->old_name, .previous = previous};
     const struct shoal_file *stored;
     names_warn_of_dots(names->new_name);
     /* A writer with a stale token for one of the names must not change the other. */
@@ -154,11 +155,25 @@ static int copy_file(const struct cli_args *args, struct shoal *shoal, struct co
     return CLI_DONE;
 }
 
+/* Sends the receipt's lookup for the next source, unless the current copy can change its result. */
+static struct shoal_op *look_ahead(struct cli_args *args, struct shoal *shoal, const struct copy_request *copy,
+                                   const struct copy_names *current, int index) {
+    struct copy_names next;
+    if (index == args->operand_count - 1 || read_names(args, args->operands[index], &next) != CLI_END) {
+        return NULL;
+    }
+    if (strcmp(next.new_name, current->old_name) == 0) {
+        return NULL;
+    }
+    return receipt_request_file(&copy->receipt, shoal, next.new_name);
+}
+
 /* It checks all names first, and then continues after a file that fails, as cp(1) does. */
 static int copy_files(struct cli_args *args, struct copy_request *copy) {
     const int count = args->operand_count - 1;
     struct copy_names names;
     struct shoal *shoal;
+    struct shoal_op *ahead = NULL;
     CHECK(count > 0);
     for (int i = 0; i < count; i++) {
         if (read_names(args, args->operands[i], &names) == CLI_STOP) {
@@ -173,7 +188,9 @@ static int copy_files(struct cli_args *args, struct copy_request *copy) {
     for (int i = 0; i < count; i++) {
         int exit_code = CLI_USAGE;
         if (read_names(args, args->operands[i], &names) == CLI_END) {
-            exit_code = copy_file(args, shoal, copy, &names);
+            struct shoal_op *previous = ahead;
+            ahead = look_ahead(args, shoal, copy, &names, i + 1);
+            exit_code = copy_file(args, shoal, copy, &names, previous);
         }
         if (copy->exit_code == CLI_DONE) {
             copy->exit_code = exit_code;

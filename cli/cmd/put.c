@@ -55,7 +55,8 @@ struct put_source {
     const char *path;
     char *name;
     bool is_escaped;
-    struct shoal *shoal; /* of its worker, or NULL */
+    struct shoal *shoal;       /* of its worker, or NULL */
+    struct shoal_op *previous; /* the receipt's lookup if it was sent early; the series' handle frees an unused one */
     int exit_code;
     bool is_left_out;
     struct shoal_version version;
@@ -66,10 +67,11 @@ struct put_source {
 struct put_series {
     struct put *put;
     struct put_source *sources;
+    size_t count, looked_up;
     struct shoal *shoal; /* NULL: one source at a time, with its own handle */
     struct progress progress;
     struct sys_semaphore buffers;
-    pthread_mutex_t filter_lock;
+    pthread_mutex_t lock; /* guards the filter and the early lookups */
 };
 
 static int put_read_condition(const struct cli_value *value) {
@@ -287,9 +289,10 @@ static bool put_renames(const struct put *p) {
 }
 
 /* Stores the opened file or the link. */
-static int put_send(const struct put_series *series, struct upload *upload, bool is_link) {
+static int put_send(const struct put_series *series, struct upload *upload, bool is_link, struct shoal_op *previous) {
     struct put *p = series->put;
-    struct receipt_file file = {.name = upload->name, .source = put_renames(p) ? upload->path : NULL};
+    struct receipt_file file = {
+        .name = upload->name, .source = put_renames(p) ? upload->path : NULL, .previous = previous};
     int exit_code;
     receipt_begin_file(&p->receipt, upload->shoal, &file);
     if (is_link) {
@@ -321,19 +324,20 @@ static int put_send_alone(struct put_series *series, struct upload *upload, bool
         progress_init(upload->progress, upload->name, upload->expected_size);
         upload->progress->enabled &= !series->put->options.quiet;
     }
-    const int exit_code = put_send(series, upload, is_link);
+    const int exit_code = put_send(series, upload, is_link, NULL);
     progress_clear(upload->progress);
     receipt_end_bucket(&series->put->receipt, upload->shoal);
     shoal_close(upload->shoal);
     return exit_code;
 }
 
-static int put_send_with_others(struct put_series *series, struct upload *upload, bool is_link) {
+static int put_send_with_others(struct put_series *series, struct upload *upload, bool is_link,
+                                struct shoal_op *previous) {
     const bool is_buffered = upload_offers_digests(series->shoal, upload->expected_size);
     if (is_buffered) {
         sys_semaphore_wait(&series->buffers);
     }
-    const int exit_code = put_send(series, upload, is_link);
+    const int exit_code = put_send(series, upload, is_link, previous);
     if (is_buffered) {
         sys_semaphore_post(&series->buffers);
     }
@@ -377,7 +381,7 @@ static int put_file(struct put_series *series, struct put_source *source, uint8_
     }
     if (source->shoal) {
         upload->shoal = source->shoal;
-        exit_code = put_send_with_others(series, upload, link != NULL);
+        exit_code = put_send_with_others(series, upload, link != NULL, source->previous);
     } else {
         exit_code = put_send_alone(series, upload, link != NULL);
     }
@@ -413,9 +417,9 @@ static int put_beside_trees(struct put_series *series, struct put_source *source
         cli_error("%s: %s", source->path, strerror(errno));
         return CLI_FAILED;
     }
-    pthread_mutex_lock(&series->filter_lock);
+    pthread_mutex_lock(&series->lock);
     source->is_left_out = put_leaves_out(series->put, source->path, &st);
-    pthread_mutex_unlock(&series->filter_lock);
+    pthread_mutex_unlock(&series->lock);
     if (source->is_left_out || series->put->options.dry_run) {
         return CLI_DONE;
     }
@@ -431,10 +435,23 @@ static uint64_t put_source_bytes(void *ctx, size_t index) {
     return (uint64_t)st.st_size;
 }
 
+/* A put waits for the receipt's lookup, so that is sent while earlier files are stored. */
+static void put_look_ahead(struct put_series *series, struct shoal *shoal, size_t index) {
+    pthread_mutex_lock(&series->lock);
+    while (series->looked_up < MIN(index + 1 + POOL_WORKERS, series->count)) {
+        struct put_source *source = &series->sources[series->looked_up++];
+        source->previous = receipt_request_file(&series->put->receipt, shoal, source->name);
+    }
+    pthread_mutex_unlock(&series->lock);
+}
+
 static int put_source_store(void *ctx, struct pool_worker *worker, size_t index) {
     struct put_series *series = ctx;
     struct put_source *source = &series->sources[index];
     source->shoal = worker->shoal;
+    if (series->shoal) {
+        put_look_ahead(series, series->shoal, index);
+    }
     names_warn_of_dots(source->name);
     if (series->put->recursive) {
         source->exit_code = put_beside_trees(series, source, worker->block);
@@ -478,13 +495,20 @@ static void put_source_report(void *ctx, size_t index) {
 
 /* Returns a handle for storing several files at once, or NULL. Files that are in flight together could all pass a
  * quota. Without a node, each source reports that itself. */
-static struct shoal *put_connect_for_many(const struct put *p, const char *name) {
+static struct shoal *put_connect_for_many(struct put_series *series) {
+    struct put *p = series->put;
+    const char *name = series->sources->name;
     struct shoal *shoal = NULL;
     const struct cli_connect_params connect = {.outlasts_restart = true, .quiet = true};
     if (cli_connect(p->options.args, &connect, -1, &shoal) != CLI_DONE) {
         return NULL;
     }
-    if (names_bucket_has_quota(shoal, name)) {
+    (void)receipt_request_bucket(&p->receipt, shoal, name);
+    put_look_ahead(series, shoal, 0);
+    const bool has_quota = names_bucket_has_quota(shoal, name);
+    receipt_begin_bucket(&p->receipt, shoal, name);
+    if (has_quota) {
+        receipt_end_bucket(&p->receipt, shoal);
         shoal_close(shoal);
         return NULL;
     }
@@ -493,11 +517,10 @@ static struct shoal *put_connect_for_many(const struct put *p, const char *name)
 
 static void put_series_store(struct put_series *series, size_t count) {
     if (count > 1 && !series->put->options.dry_run) {
-        series->shoal = put_connect_for_many(series->put, series->sources->name);
+        series->shoal = put_connect_for_many(series);
     }
     if (series->shoal) {
         sys_semaphore_init(&series->buffers, BUFFERED_UPLOADS_MAX);
-        receipt_begin_bucket(&series->put->receipt, series->shoal, series->sources->name);
         ordered_jobs_run(&(const struct ordered_jobs_params){.args = series->put->options.args,
                                                              .shoal = series->shoal,
                                                              .progress = &series->progress,
@@ -524,7 +547,7 @@ static void put_series_store(struct put_series *series, size_t count) {
 
 static int put_files(struct cli_args *args, struct put *p, char *const *paths, size_t count) {
     struct put_series series = {
-        .put = p, .sources = calloc(count, sizeof(*series.sources)), .filter_lock = PTHREAD_MUTEX_INITIALIZER};
+        .put = p, .sources = calloc(count, sizeof(*series.sources)), .count = count, .lock = PTHREAD_MUTEX_INITIALIZER};
     int rc = CLI_END;
     CHECK(series.sources);
     for (size_t i = 0; i < count && rc != CLI_STOP; i++) {

@@ -129,8 +129,20 @@ def overwrite(writer: int) -> None:
         assert "; replaced 1; to restore: shoal undo" in line, line
 
 
+def check_early_lookups() -> None:
+    """The lookups for several files are sent ahead of their changes, and still count correctly."""
+    files = make_tree("several")
+    piped("bucket create limited files=100")
+    for folder in "ahead/", "limited/":
+        piped(f"put several/1 several/4 {folder}")
+        assert "replaced 2" in piped(f"put -v {files} {folder}").stderr
+    piped("rm ahead/1")
+    assert "replaced 2" in piped("cp -v limited/0 limited/1 limited/2 ahead/").stderr
+
+
 with ThreadPoolExecutor(6) as writers:
     list(writers.map(overwrite, range(6)))
+check_early_lookups()
 check_transfers()
 check_counts()
 check_backups()

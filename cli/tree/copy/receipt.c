@@ -46,8 +46,7 @@ static void read_bucket(struct receipt *r) {
     r->bucket_lookup = NULL;
 }
 
-/* Returns false if no lookup is needed. */
-static bool request_bucket(struct receipt *r, struct shoal *shoal, const char *name) {
+bool receipt_request_bucket(struct receipt *r, struct shoal *shoal, const char *name) {
     if (!r->is_shown || r->bucket[0] != '\0') {
         return false;
     }
@@ -57,7 +56,8 @@ static bool request_bucket(struct receipt *r, struct shoal *shoal, const char *n
 }
 
 void receipt_begin_bucket(struct receipt *r, struct shoal *shoal, const char *name) {
-    if (request_bucket(r, shoal, name)) {
+    (void)receipt_request_bucket(r, shoal, name);
+    if (r->bucket_lookup) {
         read_bucket(r);
     }
 }
@@ -112,11 +112,15 @@ static const char *folder_of(const char *name, char out[2 * NAMES_TEXT_SIZE]) {
     return out;
 }
 
+struct shoal_op *receipt_request_file(const struct receipt *r, struct shoal *shoal, const char *name) {
+    return r->is_shown ? shoal_op_set_wait(shoal_stat(shoal, name, NULL), STAT_WAIT_MS) : NULL;
+}
+
 void receipt_begin_file(struct receipt *r, struct shoal *shoal, struct receipt_file *file) {
     char folder[2 * NAMES_TEXT_SIZE];
-    const bool begins_bucket = request_bucket(r, shoal, file->name);
-    if (r->is_shown) {
-        file->previous = shoal_op_set_wait(shoal_stat(shoal, file->name, NULL), STAT_WAIT_MS);
+    const bool begins_bucket = receipt_request_bucket(r, shoal, file->name);
+    if (!file->previous) {
+        file->previous = receipt_request_file(r, shoal, file->name);
     }
     if (file->source && (r->is_shown || hint_resembles_folder(file->source, file->name))) {
         file->folder =

@@ -47,6 +47,10 @@ struct receipt_file {
 /* The command has parsed its options, which include --quiet, --verbose and --dry-run. */
 void receipt_init(struct receipt *r, const struct cli_args *args);
 
+/* These two send a lookup early, so that it shares a round trip with other requests. The first returns false if none is
+ * needed. The second returns `previous` of a receipt_file, or NULL. */
+bool receipt_request_bucket(struct receipt *r, struct shoal *shoal, const char *name);
+struct shoal_op *receipt_request_file(const struct receipt *r, struct shoal *shoal, const char *name);
 /* These two enclose changes through one handle. Only the first such pair has an effect. */
 void receipt_begin_bucket(struct receipt *r, struct shoal *shoal, const char *name);
 void receipt_end_bucket(struct receipt *r, struct shoal *shoal);
