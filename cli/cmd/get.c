@@ -30,6 +30,7 @@
 #include "node/system/paths.h"
 
 #define SIZE_LOOKUP_MS 2000
+#define SIZE_LOOKUPS_MAX 256  /* in flight */
 #define PART_SIZE 4           /* bytes of the version that identify its partial file */
 #define RANGE_OPEN UINT64_MAX /* the last byte of a range that has no end */
 
@@ -55,6 +56,7 @@ struct get {
     struct output output;
     struct progress progress;
     struct progress *series;          /* of several files, or NULL */
+    uint64_t earlier_bytes;           /* of the series' earlier files */
     struct last_copy_check last_copy; /* passes from one file to the next */
 };
 
@@ -244,19 +246,35 @@ static int get_report(struct get *g, const struct shoal_op *op, int rc) {
     return cli_report(op, rc);
 }
 
-/* Looks up the sizes of all files, once the progress line is about to appear. Each get reports its own errors. */
+/* Adds the sizes of some operands, in one round trip. Each get reports its own errors. Returns false in an outage. */
+static bool get_add_sizes(const struct get *g, int first, int count, uint64_t *sum_bytes) {
+    struct shoal_op *ops[SIZE_LOOKUPS_MAX];
+    bool is_available = true;
+    for (int i = 0; i < count; i++) {
+        ops[i] = shoal_stat(g->shoal, names_without_scheme(g->args->operands[first + i]), NULL);
+        shoal_op_set_timeout(ops[i], SIZE_LOOKUP_MS);
+    }
+    for (int i = 0; i < count; i++) {
+        const struct shoal_file *file;
+        const int rc = shoal_file_info(ops[i], &file);
+        *sum_bytes += rc == 0 ? file->size : 0;
+        is_available &= !shoal_status_is_transient(rc);
+        shoal_op_free(ops[i]);
+    }
+    return is_available;
+}
+
+/* Looks up the sizes of the later files, once the progress line is about to appear. */
 static void get_measure_series(const struct get *g) {
     if (!g->series || g->series->total.files > 0 || !progress_is_due(g->series)) {
         return;
     }
     const int count = g->args->operand_count - 1;
-    struct progress_amount total = {.files = (uint64_t)count};
-    for (int i = 0, rc = 0; i < count && !shoal_status_is_transient(rc); i++) {
-        const struct shoal_file *file;
-        struct shoal_op *op = shoal_stat(g->shoal, names_without_scheme(g->args->operands[i]), NULL);
-        rc = shoal_file_info(shoal_op_set_timeout(op, SIZE_LOOKUP_MS), &file);
-        total.bytes += rc == 0 ? file->size : 0;
-        shoal_op_free(op);
+    struct progress_amount total = {.files = (uint64_t)count, .bytes = g->earlier_bytes + g->progress.total.bytes};
+    for (int i = g->operand + 1; i < count; i += SIZE_LOOKUPS_MAX) {
+        if (!get_add_sizes(g, i, MIN(count - i, SIZE_LOOKUPS_MAX), &total.bytes)) {
+            break;
+        }
     }
     g->series->total = total;
 }
@@ -521,6 +539,7 @@ static int get_files(struct cli_args *args, const struct get *common) {
         g = *common;
         g.last_copy = last_copy;
         g.operand = i;
+        g.earlier_bytes = series.done.bytes;
         g.series = series.enabled ? &series : NULL;
         g.progress.whole = g.series;
         g.offers_nearest = exit_code == CLI_DONE;
