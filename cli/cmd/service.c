@@ -9,6 +9,7 @@
 #include "cli/coord/registration.h"
 #include "cli/coord/service_instance.h"
 #include "cli/coord/space_args.h"
+#include "cli/lib/shoal_gateway.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/json.h"
@@ -23,13 +24,14 @@
 #include "node/system/system.h"
 
 #define SPACES "service/"
+#define COUNTERS "counter/"
 #define RENEWALS 3 /* within --ttl */
 #define CRITICAL_MS 3600000
 #define INSTANCES_MAX 4096
 #define PICK_HASH "hash="
 #define TURN_SUFFIX "/turn-"
 #define TURN_HASH_SIZE 8 /* bytes */
-#define TURN_NAME_MAX (SHOAL_SPACE_NAME_MAX - sizeof("counter/" TURN_SUFFIX) - HEX_SIZE(TURN_HASH_SIZE))
+#define TURN_NAME_MAX (SHOAL_SPACE_NAME_MAX - sizeof(COUNTERS TURN_SUFFIX) - HEX_SIZE(TURN_HASH_SIZE))
 
 struct service_command {
     struct cli_args *args;
@@ -123,7 +125,26 @@ static int list_services(struct service_command *s) {
     return cli_report(op, rc);
 }
 
+/* The node logs a warning for each request that it denies, so optional requests depend on the login's rights. This
+ * lookup shares the round trip of the instances, and is freed with the handle. */
+static struct shoal_op *request_rights(const struct service_command *s) {
+    if (!shoal_is_remote(s->shoal)) {
+        return NULL;
+    }
+    return shoal_rights(s->shoal);
+}
+
+static const struct shoal_client *await_rights(struct shoal_op *lookup) {
+    static const struct shoal_client unlimited = {.access = SHOAL_ACCESS_WRITE};
+    const struct shoal_client *rights;
+    if (!lookup || shoal_rights_result(lookup, &rights) != 0) {
+        return &unlimited;
+    }
+    return rights;
+}
+
 static int service_ls(struct service_command *s) {
+    struct shoal_op *rights_lookup = request_rights(s);
     s->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     if (s->given.name) {
         TRY(read_instances(s));
@@ -138,7 +159,7 @@ static int service_ls(struct service_command *s) {
     if (s->given.json) {
         json_end(&s->list);
     }
-    if (s->given.name && s->count == 0 && !s->stale) {
+    if (s->given.name && s->count == 0 && !s->stale && await_rights(rights_lookup)->prefix_count == 0) {
         registration_note_removal(s->shoal, s->given.name);
     }
     return CLI_DONE;
@@ -224,13 +245,35 @@ static void name_counter(const struct service_command *s, char out[SHOAL_SPACE_N
     (void)snprintf(out, SHOAL_SPACE_NAME_MAX, "%.*s" TURN_SUFFIX "%s", (int)size, s->given.name, hash);
 }
 
+static bool may_cover_counter(const char *const *prefixes, size_t count, const char *counter) {
+    for (size_t i = 0; i < count; i++) {
+        const size_t skipped = strncmp(prefixes[i], COUNTERS, strlen(COUNTERS)) == 0 ? strlen(COUNTERS) : 0;
+        if (strncmp(counter, prefixes[i] + skipped, strlen(prefixes[i] + skipped)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_count(const struct shoal_client *rights, const char *counter) {
+    if (rights->access == SHOAL_ACCESS_READ) {
+        return may_cover_counter(rights->write_prefixes, rights->write_prefix_count, counter);
+    }
+    return rights->prefix_count == 0 || may_cover_counter(rights->prefixes, rights->prefix_count, counter);
+}
+
 /* Advances the round-robin counter of the selected tags. If the login's prefixes do not cover that, it advances the
  * counter of the service. A login that may only read gets a random turn. */
-static int next_turn(struct service_command *s, uint64_t *ret_turn) {
-    if (json_array_size(s->given.tags) > 0) {
-        char name[SHOAL_SPACE_NAME_MAX];
+static int next_turn(struct service_command *s, const struct shoal_client *rights, uint64_t *ret_turn) {
+    char name[SHOAL_SPACE_NAME_MAX];
+    if (rights->access == SHOAL_ACCESS_READ && rights->write_prefix_count == 0) {
+        *ret_turn = draw(s->count);
+        return CLI_DONE;
+    }
+
+    name_counter(s, name);
+    if (json_array_size(s->given.tags) > 0 && may_count(rights, name)) {
         int64_t turn = 0;
-        name_counter(s, name);
         struct shoal_op *add = shoal_counter_add(s->shoal, name, 1, NULL);
         const int rc = shoal_counter_value(add, &turn, NULL);
         if (rc != SHOAL_ERR_DENIED) {
@@ -295,6 +338,11 @@ static const struct service_instance *pick_instance(struct service_command *s) {
 
 static int service_resolve(struct service_command *s) {
     uint64_t turn = 0;
+    const bool takes_turns = strcmp(s->pick, "round-robin") == 0;
+    struct shoal_op *rights_lookup = NULL;
+    if (takes_turns) {
+        rights_lookup = request_rights(s);
+    }
     TRY(read_instances(s));
     keep_candidates(s);
     if (s->count == 0) {
@@ -303,8 +351,8 @@ static int service_resolve(struct service_command *s) {
     }
 
     const struct service_instance *instance;
-    if (!s->stale && strcmp(s->pick, "round-robin") == 0) { /* the shared counter needs a leader */
-        TRY(next_turn(s, &turn));
+    if (!s->stale && takes_turns) { /* the shared counter needs a leader */
+        TRY(next_turn(s, await_rights(rights_lookup), &turn));
         instance = &s->instances[turn % s->count];
     } else {
         instance = pick_instance(s);

@@ -88,13 +88,13 @@ expect 0 "turns for a long name" shoal 1 service resolve "$long" --tag blue --pi
 shoal 1 service deregister "$long" 10.0.0.3:1 || fail "it stays"
 ok "each set of tags has its own turns"
 
-shoal 1 invite --client --prefix service/app/web --prefix known-service/app/web |
+shoal 1 invite --client --name narrow --prefix service/app/web --prefix known-service/app/web |
     "$SHOAL" login --as narrow >/dev/null || fail "no login"
 turns=$(for _ in $(seq 20); do next -s narrow --tag blue; done | uniq | wc -l)
 [ "$turns" -eq 20 ] || fail "a login for one service does not take turns"
 ok "a login that may not write those counters takes the turns of the service"
 
-shoal 1 invite --client --allow read | "$SHOAL" login --as reader >/dev/null || fail "no login"
+shoal 1 invite --client --name reader --allow read | "$SHOAL" login --as reader >/dev/null || fail "no login"
 reader_gets() { # ADDRESS [OPTION...]
     local address="$1"
     shift
@@ -105,6 +105,10 @@ for port in 1 2; do
 done
 next -s reader | grep -qx '10.0.0.2:[1-4]' || fail "a reader gets nothing without a tag"
 ok "a login that may only read gets a random instance"
+shoal 1 invite --client --name app --prefix app/ | "$SHOAL" login --as app >/dev/null || fail "no login"
+expect 0 "a service without instances" "$SHOAL" service -s app ls app/absent
+! grep -E 'client (narrow|reader|app).*permission denied' "$work"/*.log || fail "look-ups cause warnings"
+ok "limited logins cause no warning in the node's log"
 
 # --- a restored swarm -------------------------------------------------------------------------------------------------
 
