@@ -62,8 +62,19 @@ has logs '[false,3]'
 ok "a new or shorter period needs a confirmation"
 
 expect 0 "closing a declared bucket" "$SHOAL" bucket set site public=no
+for bucket in begun used; do # as a start leaves them if it dies before it writes their rules
+    "$SHOAL" kv put s3-system/config "declared/ bucket/$bucket" '' >/dev/null || fail "kv put"
+    "$SHOAL" bucket create "$bucket" || fail "bucket create"
+done
+echo text | "$SHOAL" put - used/file || fail "put"
+"$SHOAL" bucket create closed || fail "bucket create"
 stop_node 1
-serve 'site public=yes, logs expire=1d, filled public=yes' --s3-listen off
+serve 'site public=yes, logs expire=1d, filled public=yes, begun public=yes expire=2d, used public=yes, closed public=yes' \
+    --s3-listen off
+has begun '[true,2]'
+has used '[false,0]'
+has closed '[false,0]'
+! "$SHOAL" kv ls s3-system/config | grep 'declared/ bucket/' || fail "a bucket is still marked as unfinished"
 has site '[false,0]'
 has logs '[false,3]'
 has filled '[false,0]'
@@ -72,7 +83,7 @@ remedy=$(sed -n "s/.*run 'shoal \(bucket set site .*\)'/\1/p" 1.log)
 # shellcheck disable=SC2086 # the words of a command
 expect 0 "the remedy of serve" "$SHOAL" $remedy
 has site '[true,0]'
-ok "a restart of serve changes no existing bucket"
+ok "a restart of serve finishes an empty new bucket, and changes no other"
 
 is_stalled() {
     "$SHOAL" bucket stat logs | grep -q '^stalled '

@@ -14,6 +14,7 @@
 /* Rows of S3_CONFIG_SPACE, with a key's grants as their value. An access key has no spaces. */
 #define APPLIED_ROW_FORMAT "declared/%s applied/%s" /* an access key, and the digest of grants that it has had */
 #define NODE_ROW_FORMAT "declared/%s node/%" PRIu32 /* an access key, and the node that last started with them */
+#define UNFINISHED_ROW_FORMAT "declared/ bucket/%s" /* a new bucket that may lack its settings; it has no value */
 
 enum row_state { ROW_MISSING, ROW_SAME, ROW_DIFFERENT };
 
@@ -192,6 +193,14 @@ static int find_if_new(struct shoal *shoal, const char *name, bool *ret_is_new) 
     return cli_end_lookup(op, status);
 }
 
+static bool is_unused(struct shoal *shoal, const char *name) {
+    const struct shoal_bucket *bucket;
+    struct shoal_op *op = shoal_bucket_list(shoal, name);
+    const bool is_empty = shoal_bucket_next(op, &bucket) == 0 && bucket->files == 0 && bucket->old_versions == 0;
+    shoal_op_free(op);
+    return is_empty;
+}
+
 /* Only a new bucket gets its settings. Nobody watches a restart, so it must neither delete existing files, nor publish
  * a bucket again that an operator has closed. No result keeps the gateway from starting. */
 static void declare_rules(struct shoal *shoal, const struct serve_declared *d, const struct serve_bucket *bucket,
@@ -219,13 +228,23 @@ static void declare_rules(struct shoal *shoal, const struct serve_declared *d, c
 static int declare_listed_bucket(struct shoal *shoal, const struct serve_declared *d, const struct serve_bucket *bucket,
                                  const char *owner) {
     bool is_new;
+    enum row_state mark;
     if (bucket->words[0] == '\0') {
         return declare_bucket(shoal, bucket->name, owner);
     }
     TRY(access_review_detect_loss(shoal)); /* A new rule would hide that loss. */
     TRY(find_if_new(shoal, bucket->name, &is_new));
+    const char *row = http_arena_printf(&d->settings->arena, UNFINISHED_ROW_FORMAT, bucket->name);
+    TRY(compare_row(shoal, row, "", &mark));
+    if (is_new) {
+        TRY(update_row(shoal, row, "", mark));
+    }
+
     TRY(declare_bucket(shoal, bucket->name, owner));
-    declare_rules(shoal, d, bucket, is_new);
+    declare_rules(shoal, d, bucket, is_new || (mark != ROW_MISSING && is_unused(shoal, bucket->name)));
+    if (is_new || mark != ROW_MISSING) {
+        (void)shoal_finish(shoal_kv_remove(shoal, S3_CONFIG_SPACE, row, NULL));
+    }
     return CLI_DONE;
 }
 
