@@ -29,6 +29,7 @@ mv survivor 1
 launch 1
 
 wait_for 90 'the dry run' eval 'shoal 1 abandon >report 2>&1; grep -q -e "--yes 2 3" report'
+grep -q '^node 2 .*: would be given up as lost' report || fail "the dry run claims a change: $(cat report)"
 for name in $BUCKETS config; do
     grep -qx "  $name" report || fail "the dry run does not name $name: $(cat report)"
 done

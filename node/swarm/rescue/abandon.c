@@ -494,7 +494,8 @@ void roster_abandon(struct roster *r, const struct client_abandon *request, rost
                    query->lost[i]);
             return;
         }
-        print(a, "node %" PRIu32 " (%s, %s): given up as lost\n", row->node, row->name, row->addr);
+        print(a, "node %" PRIu32 " (%s, %s): %sgiven up as lost\n", row->node, row->name, row->addr,
+              request->confirms ? "" : "would be ");
         if (row->role == MEMBER_PART_TIME && row->state != MEMBER_GONE && !request->confirms) {
             print(a,
                   "  it is part-time, and may only be asleep; start it first, because it may have the last copies\n");
