@@ -150,7 +150,8 @@ static int carry_out(struct pruner *p, const struct retention_verdict *verdicts,
         held += verdicts[i].precedes_loss;
     }
     if (held > 0) {
-        cli_note("the swarm may have lost data, so %zu earlier snapshots are kept until 'shoal lost --accept'", held);
+        cli_note("the swarm may have lost data, so %zu earlier %s kept until 'shoal lost --accept'", held,
+                 held == 1 ? "snapshot is" : "snapshots are");
     }
 
     int rc = saved_snapshots_trim(archive, kept);

@@ -85,7 +85,7 @@ check_holds() {
     for i in 1 2 3; do
         must shoal 1 backup backup
     done
-    grep -q 'earlier snapshots are kept' must.out || fail "the backup has no note: $(cat must.out)"
+    grep -qE ' (1 earlier snapshot is|[2-9] earlier snapshots are) kept' must.out || fail "the backup has no note: $(cat must.out)"
     must shoal 1 restore --snapshot 1 --to restored backup
     for bucket in $BUCKETS; do
         must diff -r "before/$bucket" "restored/$bucket"
