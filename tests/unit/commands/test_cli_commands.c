@@ -511,7 +511,7 @@ TEST(status_prints_json, set_up, tear_down) {
     respond_without_s3(f);
     assert_int_equal(finish(f), CLI_DEGRADED);
     assert_non_null(strstr(f->out, "{\"verdict\":{\"state\":\"degraded\",\"reasons\":[{\"name\":\"full\",\"state\":"
-                                   "\"degraded\",\"what\":\"node 1 has a full disk\",\"remedy\":\"free some"));
+                                   "\"degraded\",\"what\":\"node 1 has a full disk\",\"remedy\":\"raise any"));
     assert_non_null(strstr(f->out, "\"arcs\":{\"total\":8,\"healthy\":7,\"under_replicated\":1,\"leaderless\":0}"));
     assert_non_null(strstr(f->out, "\"addr\":\"127.0.0.1:7440\",\"zone\":\"z\",\"state\":\"up\",\"alive\":true,"));
     assert_non_null(strstr(f->out, "\"capacity\":0,\"leaders\":8,\"replicas\":5,\"clock_off\":true,"));
