@@ -105,6 +105,29 @@ void scenario_hang_after_hang(struct script *s) {
     fixture_end(d);
 }
 
+/* Two pauses of a shared storage make all disks slow. Many short writes then show that a new pause is a hang. */
+void scenario_hang_after_pauses(struct script *s) {
+    struct sim_fixture *d = form(s, 3);
+    const uint32_t group = fixture_group(d, "photos/a");
+    fixture_run_for(d, SETTLE_MS);
+    for (int pause = 0; pause < 2; pause++) {
+        for (uint32_t node = 1; node <= 3; node++) {
+            fixture_hang(d, node, 2500);
+        }
+        for (int i = 0; i < 40; i++) {
+            script_expect(s, fixture_put(d, 1, "photos/a", 100) == 0, "a put fails");
+        }
+        fixture_run_for(d, 3000);
+    }
+    const uint32_t leader = fixture_leader(d, group);
+    script_require(s, fixture_fact(d, FACT_SLOW_DISK, leader).value > 0, "the leader's disk counts as slow");
+    fixture_hang(d, leader, 20000);
+    (void)fixture_send(d, fixture_other(d, leader, 0), USER_PUT, "photos/a", 100, CLIENT_ANY);
+    script_expect(s, fixture_other_leader(d, group, leader, 3 * FAILOVER_MS) != 0, "a hang is noticed late");
+    fixture_run_for(d, 20000);
+    fixture_end(d);
+}
+
 /* Returns the time in which the status promises to mark the node out, or 0 if it does not call the node stalled. */
 static uint64_t promised_ms(struct sim_fixture *d) {
     return fixture_fact(d, FACT_STALLED, SLOW_NODE).other;

@@ -320,6 +320,7 @@
     X(slow_leader_stays, "slow-leader-stays", "I14, requests wait for a slow leader that no other node can replace")   \
     X(slow_quorum, "slow-quorum", "I14, a swarm with slow syncs on all nodes survives the death of one")               \
     X(hang_after_hang, "hang-after-hang", "one hang of a disk does not delay the detection of the next")               \
+    X(hang_after_pauses, "hang-after-pauses", "nor do two pauses of all disks, if they have been fast since")          \
     X(crawling_disk, "crawling-disk", "I26, a disk that hangs most of the time goes out when the status promises")     \
     X(lasting_links, "lasting-links", "I26, redundancy returns under each lasting fault of a link")                    \
     X(lasting_relay, "lasting-relay", "I26, the fault of a relay's link costs neither end of its circuits")            \

@@ -19,6 +19,7 @@
 
 static void note_sample(struct disk_record *s, struct sync_sample sample) {
     uint64_t repeated_ms = 0;
+    s->short_writes = sample.took_ms < LONG_WRITE_MS ? s->short_writes + 1 : 0;
     if (sample.took_ms >= LONG_WRITE_MS) {
         if (sample.ended_ms < s->last_long.ended_ms + WINDOW_MS + sample.took_ms) {
             repeated_ms = MIN(sample.took_ms, s->last_long.took_ms);

@@ -25,7 +25,8 @@ struct disk_record {
     struct sync_sample {
         uint64_t took_ms, ended_ms;
     } last_long, usual;
-    uint64_t probe_ms; /* When an idle log is measured again; 0 for never. */
+    uint64_t short_writes; /* Since the last long one. */
+    uint64_t probe_ms;     /* When an idle log is measured again; 0 for never. */
 
     uint64_t reviewed_ms;
     uint64_t owed_ms; /* The time for which the disk has lately hung, less that for which it has worked. */
