@@ -268,6 +268,7 @@ static void interrupt_removal(struct script *s, enum disk_env lost) {
     const struct replica_wait w = {d, 3, 0};
     script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 3, true) == 0, "node 3 cannot be drained");
     script_require(s, fixture_run_until(d, 3 * SOON_MS, is_removed, &w), "node 3 removes its replica");
+    script_require(s, swarm_node(&d->stage.swarm, 3)->ready, "node 3 removes its replica before it leaves the swarm");
     fixture_isolate(d, 3, true);
     fixture_hang_one(d, 3, lost, 3000);
     fixture_run_for(d, 2000);

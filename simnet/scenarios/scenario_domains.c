@@ -298,6 +298,7 @@ void scenario_replica_count(struct script *s) {
 void scenario_replica_count_kept(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 6, .founders = 5, .bits = 2});
     fixture_crash(d, 5, SIM_CRASH_POWER);
+    fixture_run_for(d, 5000); /* Until the others miss it, they may make it one of the root group's two voters. */
     script_expect(s, fixture_replicas(d, 3, 2) == 0 && fixture_replicas(d, 1, 4) == 0, "a change is refused");
     fixture_start(d, 5);
     await_replicas(d, 4);
