@@ -69,6 +69,7 @@ two_of_three() {
     start 3
     give_up 3 1 2
     stores 3 survivor || fail 'the survivor stores nothing'
+    : >"$work/2.log"
     start 1
     start 2
     for n in 1 2; do
@@ -76,6 +77,8 @@ two_of_three() {
         is_read_only "$n"
         has "$n" majority
     done
+    wait_for 30 'the log of a lasting absence' grep -q 'node 3 is unreachable' "$work/2.log"
+    ! grep 'survives the loss' "$work/2.log" || fail 'a node that was given up promises tolerance'
 
     await_reason 3 fork 'nodes 1 and 2 have returned'
     expect 0 'the rescue was a mistake' shoal 3 yield

@@ -7,6 +7,7 @@
 
 #include "crypto/minmax.h"
 #include "node/swarm/internal.h"
+#include "node/swarm/rescue/rivals.h"
 
 #define SETTLE_MS 2000       /* lets the pings and routes of the others reach a new member */
 #define LOOK_GAP_MAX_MS 5000 /* a longer gap means that this node was suspended itself */
@@ -63,11 +64,12 @@ static void announce_join(struct roster *r) {
     }
 }
 
+/* The table of a suspended node may count members that have given it up. */
 static void follow_table(struct roster *r, uint64_t now_ms) {
     if (r->advice.epoch != members_epoch(r->members)) {
         r->advice.epoch = members_epoch(r->members);
         r->advice.due_ms = now_ms + SETTLE_MS;
-    } else if (r->advice.due_ms != 0 && now_ms >= r->advice.due_ms) {
+    } else if (r->advice.due_ms != 0 && now_ms >= r->advice.due_ms && !roster_is_suspended(r)) {
         r->advice.due_ms = 0;
         announce(r);
         if (r->joining.active != 0 && !r->advice.has_described_join) {
