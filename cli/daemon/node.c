@@ -212,7 +212,7 @@ static void host_on_failed(void *ctx, int status, const char *message) {
 static void host_on_left(void *ctx, const char *message) {
     struct host *h = ctx;
     if (h->served) {
-        log_event(&h->log, LOG_REMOVED, NULL, "%s", message);
+        log_event_as(&h->log, LOG_REMOVED, node_is_drained(h->node) ? LOG_INFO : LOG_WARNING, NULL, "%s", message);
     } else {
         cli_error("%s", message);
     }

@@ -146,9 +146,12 @@ void handover_serve_departure(struct node *n, struct peers_call *call) {
     begin_exit(n);
 }
 
+bool node_is_drained(const struct node *n) {
+    return n->handover.phase != SERVICE_SERVING && !n->handover.may_end;
+}
+
 void handover_check_members(struct node *n) {
-    const bool is_departing = n->handover.phase != SERVICE_SERVING && !n->handover.may_end;
-    if (is_departing && own_state(n) == MEMBER_UP) {
+    if (node_is_drained(n) && own_state(n) == MEMBER_UP) {
         serve_again(n);
     }
 }

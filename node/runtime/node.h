@@ -113,6 +113,7 @@ int node_new(const struct node_params *params, struct node **ret_node);
  * never called from inside this call, or after node_stop().
  */
 void node_hand_over(struct node *n, void (*may_end)(void *ctx), void *ctx);
+bool node_is_drained(const struct node *n); /* A drain has moved all its data, and it is about to leave. */
 /*
  * Stops serving: no new work starts, and no timer fires. Sockets close with the net port, and pending disk operations
  * still complete. Free the node after the disk and the net are closed.

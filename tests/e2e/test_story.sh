@@ -32,7 +32,8 @@ await_healthy 1 3
 tells 10 1 "info member: node 3: 'drain' was requested at this node"
 tells 60 1 'info member: node 3 .* is gone: other nodes have taken over its data'
 wait_for 20 "node 3 ends" gone "$(pid_of 3)"
-tells 10 3 'warning removed: .*no longer a member'
+tells 10 3 'info removed: .*no longer a member'
+! grep 'warning removed:' "$work/3.log" || fail "an ordinary drain logs a warning"
 
 # Node 2 says the same to programs.
 jq -e -s 'any(.[]; .kind == "heard" and .node == 3) and all(.[]; .time and .level and .message)' \

@@ -391,19 +391,21 @@ static bool removal_confirmed(struct roster *r, uint32_t from, uint64_t changed)
     if (changed > GOSSIP_EPOCH_MAX) {
         return false;
     }
+    const struct member *own = members_find(r->members, r->swarm.self);
+    const enum log_level level = own && own->state == MEMBER_DRAINING ? LOG_INFO : LOG_WARNING;
     bool again = has_reported(&r->gossip.removal_notices, from, 0, changed);
     uint32_t count = count_reports(&r->gossip.removal_notices, &(struct table_report){.node = from, .epoch = changed});
     if (count >= gossip_reports_needed(r) || alone_with_root(r, from)) {
-        log_event(r->params.log, LOG_REMOVED, LOG_FIELDS({"node", from}),
-                  "node %" PRIu32 " reports that this node was removed from the swarm%s", from,
-                  count > 1 ? ", and a second member confirms it" : ", and no other member could confirm it");
+        log_event_as(r->params.log, LOG_REMOVED, level, LOG_FIELDS({"node", from}),
+                     "node %" PRIu32 " reports that this node was removed from the swarm%s", from,
+                     count > 1 ? ", and a second member confirms it" : ", and no other member could confirm it");
         return true;
     }
     if (!again) {
-        log_event(r->params.log, LOG_REMOVED, LOG_FIELDS({"node", from}),
-                  "node %" PRIu32
-                  " reports that this node was removed from the swarm; waiting for a second member to confirm it",
-                  from);
+        log_event_as(r->params.log, LOG_REMOVED, level, LOG_FIELDS({"node", from}),
+                     "node %" PRIu32
+                     " reports that this node was removed from the swarm; waiting for a second member to confirm it",
+                     from);
     }
     return false;
 }
