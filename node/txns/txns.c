@@ -63,6 +63,10 @@ static uint64_t now_of(const struct transaction *tx) {
     return clock_now_ms(tx->txns->params.clock);
 }
 
+static bool is_overdue(const struct transaction *tx) {
+    return now_of(tx) >= groups_deadline_ms(tx->txns->params.groups, GROUPS_ANY, tx->deadline_ms);
+}
+
 static void transaction_free(struct transaction *tx) {
     TAILQ_REMOVE(&tx->txns->transactions, tx, link);
     timer_stop(tx->txns->params.timers, &tx->timer);
@@ -205,7 +209,7 @@ static void part_blocked(struct transaction_part *part, const struct command_res
     } else if (memcmp(&part->holder.id, &tx->id, sizeof(tx->id)) == 0) {
         /* Two parts of this transaction conflict with each other, so waiting cannot help. */
         refuse(tx, which, ERR_INVALID);
-    } else if (now >= groups_deadline_ms(tx->txns->params.groups, GROUPS_ANY, tx->deadline_ms)) {
+    } else if (is_overdue(tx)) {
         refuse(tx, which, ERR_BUSY);
     } else if (is_older(tx, &part->holder) ||
                now >= tx->blocked_ms + groups_timeout_ms(tx->txns->params.groups, GROUPS_ANY, TXNS_WAIT_MAX_MS)) {
@@ -317,7 +321,7 @@ static void finish_attempt(struct transaction *tx) {
         }
     }
 
-    if (tx->again && now_of(tx) < tx->deadline_ms) {
+    if (tx->again && !is_overdue(tx)) {
         retry_later(tx);
         return;
     }
