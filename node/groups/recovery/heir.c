@@ -102,12 +102,12 @@ static struct raft_config sole_config(const struct groups *g, const struct rescu
                                 .replicas = {{.id = id, .node = g->self, .flags = RAFT_VOTER}}};
 }
 
-/* A survivor that has only just returned is still out, and the next step must not drop it for that (I27). */
+/* A survivor may be out, or go out before it has its vote back. The next steps must not drop it for that (I27). */
 static bool is_kept(const struct groups *g, const struct raft_replica *row) {
     if (row->flags == RAFT_LEARNER || !groups_has_feature(g, FEATURE_ABSENCES)) {
         return row->is_kept;
     }
-    return groups_member_state(g, row->node) == MEMBER_OUT && groups_member_role(g, row->node) == MEMBER_STEADY;
+    return groups_member_role(g, row->node) == MEMBER_STEADY;
 }
 
 static struct raft_config forced_config(const struct replica *r, const struct rescue_order *order) {
