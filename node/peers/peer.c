@@ -100,6 +100,12 @@ bool peers_is_overdue(const struct peers *p) {
     return p->pinged_ms != 0 && clock_now_ms(p->params.clock) >= p->pinged_ms + p->pause_ms + LONG_STALL_MS;
 }
 
+uint32_t peers_own_delay_ms(const struct peers *p) {
+    const uint64_t due_ms = p->pinged_ms + p->pause_ms;
+    const uint64_t overdue_ms = p->pinged_ms != 0 ? saturating_sub(clock_now_ms(p->params.clock), due_ms) : 0;
+    return (uint32_t)MAX(p->late_ms, MIN(overdue_ms, PEERS_DEAD_MAX_MS));
+}
+
 /* After a long stall, the first messages may be as old as the stall. They can be read before the late timer fires. */
 bool peers_reads_delayed(const struct peers *p) {
     return peers_is_overdue(p) ||

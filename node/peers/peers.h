@@ -330,6 +330,7 @@ bool peers_contacted_within(const struct peers *p, uint32_t node, uint64_t ms);
 bool peers_only_timed_out(const struct peers *p, uint32_t node);
 /* Returns the largest current extension of a peer's timeout beyond PEERS_DEAD_MS that is due to scheduling delays. */
 uint32_t peers_late_ms(const struct peers *p);
+uint32_t peers_own_delay_ms(const struct peers *p); /* for which this process has lately waited for a CPU */
 /* Returns the `sync_ms` of the node's last ping, also for this node; and the largest of any reachable node
  * that does not hang. */
 uint32_t peers_sync_ms(const struct peers *p, uint32_t node);

@@ -44,7 +44,9 @@ void disk_speed_note_write(struct groups *g) {
     const uint64_t commits = position - g->speed.position; /* Other modules write to the log too. */
     g->speed.position = position;
     if (commits > 0 && !peers_reads_delayed(g->params.peers)) {
-        note_sample(&g->speed, (struct sync_sample){(now_ms - g->watches[WATCH_LOG].ms) / commits, now_ms});
+        /* A process that is short of CPU time sees its completions late, however fast its disk is. */
+        const uint64_t took_ms = saturating_sub(now_ms - g->watches[WATCH_LOG].ms, peers_own_delay_ms(g->params.peers));
+        note_sample(&g->speed, (struct sync_sample){took_ms / commits, now_ms});
     }
 }
 
