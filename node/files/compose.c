@@ -458,7 +458,7 @@ static void read_failed(struct composing *c, int status) {
     }
     if (status == ERR_NOT_FOUND) {
         fail(c, part, ERR_STALE, "a chunk of the file is missing; retry, and check 'shoal status' if this persists");
-    } else if (status == ERR_CORRUPT || now > c->missed_ms + FILES_TIMEOUT_MS) {
+    } else if (status == ERR_CORRUPT || now > c->missed_ms + FILES_TIMEOUT_MS + files_slowness_ms(c->files)) {
         fail(c, part, status, NULL);
     }
 }

@@ -484,7 +484,7 @@ static void part_failed(struct files_get *g, int status, bool lost) {
     const bool is_transient = status == ERR_BUSY || status == ERR_TIMEOUT || status == ERR_CLOSED;
     if (is_stale(g) && !lost && !is_transient) {
         get_fail(g, ERR_UNAVAILABLE, NULL); /* the chunk may have been released since, which is no corruption */
-    } else if (lost || now > g->progress_ms + FILES_TIMEOUT_MS) {
+    } else if (lost || now > g->progress_ms + FILES_TIMEOUT_MS + files_slowness_ms(g->files)) {
         if (status == ERR_NOT_FOUND) {
             status = ERR_CORRUPT;
         }

@@ -14,6 +14,7 @@
 #include "node/files/files.h"
 #include "node/groups/leader_task.h"
 
+#define FILES_MOVE_REQUESTS 3  /* in sequence: its transaction prepares, decides and resolves */
 #define FILES_RETRY_MS 200     /* pause before a request is retried */
 #define FILES_WATCH_MS 500     /* between progress checks of an operation */
 #define FILES_CLEANUP_MS 10000 /* for best-effort removal of references of a put that failed */
@@ -115,6 +116,11 @@ struct files {
     struct settle *settle;
     struct convert *convert;
 };
+
+/* Returns the time by which slow disks extend the timeout of one request to a group (I14). */
+static inline uint64_t files_slowness_ms(const struct files *f) {
+    return groups_deadline_ms(f->params.groups, GROUPS_ANY, 0);
+}
 
 /* attributes.c: a deep copy of attributes. Starts as all zeros. */
 struct kept_attributes {

@@ -231,6 +231,11 @@ static void put_time_out(struct files_put *p) {
                             (struct remedy){.kind = REMEDY_START_OR_PURGE}));
 }
 
+static uint64_t stall_limit_ms(const struct files_put *p) {
+    const uint64_t requests = p->moves && p->state == PUT_NAMING ? FILES_MOVE_REQUESTS : 1;
+    return FILES_TIMEOUT_MS + requests * files_slowness_ms(p->files);
+}
+
 static void put_fire(struct timer *t) {
     struct files_put *p = CONTAINER(t, struct files_put, timer);
     struct files *f = p->files;
@@ -250,8 +255,7 @@ static void put_fire(struct timer *t) {
         /* Time spent waiting for the client's bytes must not count as a stall of the swarm. */
         put_progress(p);
     }
-    if (now >
-        p->writer.progress_ms + groups_deadline_ms(f->params.groups, GROUPS_ANY, FILES_TIMEOUT_MS) + FILES_WATCH_MS) {
+    if (now > p->writer.progress_ms + stall_limit_ms(p) + FILES_WATCH_MS) {
         put_time_out(p);
         return;
     }

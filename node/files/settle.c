@@ -75,9 +75,10 @@ static uint64_t settled_after_ms(const struct files *f, bool lost) {
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
+/* A put sends no keepalive while it commits its name, which takes longest for a move on slow disks. */
 static uint64_t stamp_before(const struct files *f, uint32_t group, bool lost) {
     uint64_t now = groups_stamp_ms(f->params.groups, group);
-    uint64_t after_ms = settled_after_ms(f, lost);
+    uint64_t after_ms = settled_after_ms(f, lost) + FILES_MOVE_REQUESTS * files_slowness_ms(f);
     return now > after_ms ? now - after_ms : 0;
 }
 
