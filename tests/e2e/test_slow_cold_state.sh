@@ -21,7 +21,22 @@ count() { # NAME
     dd if="$work/model/counts" bs=4096 count=1 status=none | jq ".$1"
 }
 
+# One mapped page keeps its whole folio in the cache, and a read in sequence can get folios of 2 MiB.
+page_out_state() {
+    python3 - "$(pid_of 1)" <<'EOF'
+import ctypes, os, sys
+PROCESS_MADVISE, MADV_PAGEOUT, LENGTH_MAX = 440, 21, 1 << 30
+pidfd = os.pidfd_open(int(sys.argv[1]))
+for line in open(f"/proc/{sys.argv[1]}/maps"):
+    if line.endswith("/meta/data.mdb\n"):
+        start, end = (int(address, 16) for address in line.split()[0].split("-"))
+        region = (ctypes.c_size_t * 2)(start, min(end - start, LENGTH_MAX))
+        ctypes.CDLL(None).syscall(PROCESS_MADVISE, pidfd, region, ctypes.c_size_t(1), MADV_PAGEOUT, 0)
+EOF
+}
+
 is_evicted() {
+    page_out_state
     evict_state 1
     [ "$(cached_state_mib 1)" -lt $((state_mib / 4)) ]
 }
