@@ -75,6 +75,15 @@ static bool find_space(const struct two_way *sync, const struct status_news *new
     return news->id != 0 && !news->summary.is_offline && !bucket_keys_may_have(folder) && sync_space_name(folder, out);
 }
 
+static bool may_write(const struct shoal_client *rights, const char *space) {
+    for (size_t i = 0; i < rights->write_prefix_count; i++) {
+        if (starts_with(space, rights->write_prefixes[i])) {
+            return true;
+        }
+    }
+    return rights->access != SHOAL_ACCESS_READ;
+}
+
 /* The node would log each refused record as a warning. */
 static int check_rights(struct shoal *shoal, const char *space) {
     const struct shoal_client *rights;
@@ -83,11 +92,8 @@ static int check_rights(struct shoal *shoal, const char *space) {
     }
     struct shoal_op *op = shoal_op_set_timeout(shoal_rights(shoal), PUBLISH_TIMEOUT_MS);
     int rc = shoal_rights_result(op, &rights);
-    if (rc == 0 && rights->access == SHOAL_ACCESS_READ) {
+    if (rc == 0 && !may_write(rights, space)) {
         rc = SHOAL_ERR_DENIED;
-        for (size_t i = 0; i < rights->write_prefix_count; i++) {
-            rc = starts_with(space, rights->write_prefixes[i]) ? 0 : rc;
-        }
     }
     shoal_op_free(op);
     return rc;
