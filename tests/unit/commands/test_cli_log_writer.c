@@ -1,6 +1,7 @@
 /* The writer of a log, on outputs that block, fail or change. A limit on the size of files stands for a full disk. */
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -138,11 +139,13 @@ TEST(a_paused_reader_loses_the_last_lines_and_they_are_counted) {
     assert_int_equal(f.last.dropped, 0);
 
     unsigned long count = 0;
-    for (; count < LOG_QUEUE_BYTES / LINE_SIZE; count++) {
+    /* The thread may have taken a batch of any size before the queue was full. */
+    struct pollfd readable = {.fd = ends[0], .events = POLLIN};
+    for (; count < LOG_QUEUE_BYTES / LINE_SIZE || poll(&readable, 1, 1000) > 0; count++) {
         assert_int_equal(sys_read_all(ends[0], line, LINE_SIZE), LINE_SIZE);
         assert_int_equal(strtoul(line, NULL, 10), count);
     }
-    sys_semaphore_wait(&f.reported); /* The pipe holds the rest. */
+    sys_semaphore_wait(&f.reported);
     assert_int_equal(log_writer_close(f.writer), 0);
     assert_int_equal(close(ends[1]), 0);
     while (sys_read_all(ends[0], line, LINE_SIZE) == LINE_SIZE) {
