@@ -19,7 +19,7 @@
 #include "node/system/system.h"
 #include "node/system/threads.h"
 
-#define GATHER_MS 100
+#define GATHER_MS 10 /* after each write; a killed process loses the lines of this time */
 #define RETRY_MS 1000
 #define CLOSE_STALL_MS 3000 /* without any written line */
 #define CLOSE_BRIEF_MS 250  /* for a reader that had paused before; 'serve' stops its processes in turn */
@@ -287,9 +287,6 @@ static void *run(void *writer) {
     struct log_writer *w = writer;
     pthread_mutex_lock(&w->mutex);
     while (!w->is_abandoned && (w->queue.size > 0 || w->must_reopen || w->dropped > 0)) {
-        if (!w->is_urgent && !w->is_closing && w->has_thread) {
-            sys_cond_wait_ms(&w->roused, &w->mutex, GATHER_MS);
-        }
         if (!write_queue(w)) {
             give_up(w);
             break;
@@ -300,6 +297,9 @@ static void *run(void *writer) {
             pthread_mutex_unlock(&w->mutex);
             report(w, gap);
             pthread_mutex_lock(&w->mutex);
+        }
+        if (!w->is_urgent && !w->is_closing && w->has_thread) {
+            sys_cond_wait_ms(&w->roused, &w->mutex, GATHER_MS);
         }
     }
     w->is_writing = false;
