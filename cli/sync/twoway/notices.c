@@ -20,7 +20,7 @@ struct notice_visit {
 
 static void put_notice(struct two_way *sync, const char *path, const char *new_path, bool has_arrived) {
     char row[NOTICE_SIZE];
-    const int size = snprintf(row, sizeof(row), "%c%s%c%s", has_arrived, path, '\0', new_path);
+    const int size = snprintf(row, sizeof(row), "%c%s%c%s", has_arrived ? 1 : 0, path, '\0', new_path);
     if (size < (int)sizeof(row)) {
         base_put(&sync->base, BASE_NOTICE, base_path_key(path), row, (size_t)size + 1);
     }
