@@ -6,6 +6,7 @@
 
 #include "cli/backup/merge.h"
 #include "cli/gateways/etcd/hidden_keys.h"
+#include "cli/term/unsaved_spaces.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
@@ -35,7 +36,7 @@ bool histories_space_has_data(const char *space) {
             return false;
         }
     }
-    return true;
+    return !sync_is_space(space); /* A backup by release 0.8.0 includes it. */
 }
 
 /* If the space has the key, *ret_changes counts its changes since its creation. */

@@ -160,6 +160,14 @@ TEST(an_undecided_transaction_may_hold_a_name, set_up, tear_down) {
     expect_class(f, ITEM_UNREADABLE);
 }
 
+/* A backup by release 0.8.0 has such records. */
+TEST(the_status_record_of_a_sync_is_no_reason_to_keep_a_source, set_up, tear_down) {
+    struct fixture *f = *state;
+    f->has_current_copy = true;
+    catalog_set(&f->state.catalog, catalog_key("space", "b/.shoal-sync", "machine"), strdup("{\"value\":\"00\"}"));
+    expect_class(f, ITEM_COPIED);
+}
+
 #define VERDICT(rc, ...) reclaim_conclude(&(const struct reclaim_run){.args = &args, .states = 1, __VA_ARGS__}, rc)
 
 TEST(a_source_can_be_erased_only_without_any_reason_to_keep_it) {
