@@ -661,10 +661,14 @@ static int bucket_rm(struct bucket_command *c) {
                       "it has snapshots: list them with 'shoal snapshot ls', and remove them with 'shoal snapshot rm'");
     }
     TRY(cli_report_last(rc));
+    struct shoal_op *removal = NULL; /* It shares the next round trip. After a failure, the handle frees it. */
+    if (bucket.record.created_ms != 0) {
+        removal = bucket_remove_rules(c->shoal, c->bucket, bucket.record.created_ms);
+    }
     TRY(abort_uploads(c));
     TRY(send_settings(c, NULL));
-    if (bucket.record.created_ms != 0) {
-        (void)shoal_finish(bucket_remove_rules(c->shoal, c->bucket, bucket.record.created_ms));
+    if (removal) {
+        (void)shoal_finish(removal);
     }
     return CLI_DONE;
 }

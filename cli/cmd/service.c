@@ -61,9 +61,8 @@ static int service_deregister(struct service_command *s) {
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
 
-static int read_instances(struct service_command *s) {
+static int read_instances(struct service_command *s, struct shoal_op *op) {
     const struct shoal_instance *listed;
-    struct shoal_op *op = shoal_service_list(s->shoal, s->given.name);
     s->instances = calloc(INSTANCES_MAX, sizeof(*s->instances));
     CHECK(s->instances);
     int rc = shoal_service_is_stale(op, &s->stale);
@@ -143,11 +142,16 @@ static const struct shoal_client *await_rights(struct shoal_op *lookup) {
     return rights;
 }
 
+/* The lookup of the last removal shares the listing's second round trip. The handle frees an unused one. */
 static int service_ls(struct service_command *s) {
-    struct shoal_op *rights_lookup = request_rights(s);
+    struct shoal_op *removal = NULL;
     s->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     if (s->given.name) {
-        TRY(read_instances(s));
+        struct shoal_op *listing = shoal_service_list(s->shoal, s->given.name);
+        if (await_rights(request_rights(s))->prefix_count == 0) {
+            removal = registration_request_removal(s->shoal, s->given.name);
+        }
+        TRY(read_instances(s, listing));
     } else {
         TRY(list_services(s));
     }
@@ -159,8 +163,8 @@ static int service_ls(struct service_command *s) {
     if (s->given.json) {
         json_end(&s->list);
     }
-    if (s->given.name && s->count == 0 && !s->stale && await_rights(rights_lookup)->prefix_count == 0) {
-        registration_note_removal(s->shoal, s->given.name);
+    if (removal && s->count == 0 && !s->stale) {
+        registration_note_removal(removal, s->given.name);
     }
     return CLI_DONE;
 }
@@ -343,7 +347,7 @@ static int service_resolve(struct service_command *s) {
     if (takes_turns) {
         rights_lookup = request_rights(s);
     }
-    TRY(read_instances(s));
+    TRY(read_instances(s, shoal_service_list(s->shoal, s->given.name)));
     keep_candidates(s);
     if (s->count == 0) {
         cli_error("service %s: no instance is passing; see 'shoal service ls'", s->given.name);

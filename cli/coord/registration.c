@@ -234,9 +234,12 @@ static void report_removal(struct registration *r, const char *why) {
     }
 }
 
-void registration_note_removal(struct shoal *s, const char *name) {
+struct shoal_op *registration_request_removal(struct shoal *s, const char *name) {
+    return shoal_op_set_timeout(shoal_kv_get(s, SERVICE_REMOVALS_SPACE, name, NULL), STATUS_TIMEOUT_MS);
+}
+
+void registration_note_removal(struct shoal_op *op, const char *name) {
     const struct shoal_key *removal;
-    struct shoal_op *op = shoal_op_set_timeout(shoal_kv_get(s, SERVICE_REMOVALS_SPACE, name, NULL), STATUS_TIMEOUT_MS);
     if (shoal_key_next(op, &removal) == 0) {
         cli_note("the last automatic removal from service %s was %s", name, removal->value);
     }

@@ -27,8 +27,10 @@ struct registration_params {
  * error, and returns the exit status. */
 int registration_run(const struct registration_params *params);
 void registration_print_state(const struct registration_params *params, const char *state);
-/* Prints a note on the last instance of the service that was deregistered without a command, if there is one. */
-void registration_note_removal(struct shoal *s, const char *name);
+/* The first looks up the last instance of the service that was deregistered without a command. The second prints a note
+ * if there is one, and frees the lookup. */
+struct shoal_op *registration_request_removal(struct shoal *s, const char *name);
+void registration_note_removal(struct shoal_op *op, const char *name);
 
 /* Starts a detached process that restores the node's background registrations as soon as the node serves and has a
  * quorum. A node calls this before it starts threads. Prints a warning on failure. */
