@@ -79,6 +79,24 @@ for bucket in plain/a/ tree/a/ locked/a/ secret/; do
     agree "the rename has left nothing behind"
 done
 
+begin plain/reader/
+fill a/zip 20
+log_in_as onlooker --allow read
+reads() { # OPTION...
+    "$SHOAL" sync -s onlooker --two-way "$@" b "$folder"
+}
+must sync --two-way a "$folder"
+expect 0 "a login that may only read" reads
+rm -r a/zip
+must sync --two-way --allow-empty a "$folder"
+expect 0 "follows a confirmation" reads
+must undo -r "${folder}zip/"
+expect 0 "and sees the files return" reads
+must rm -r -f "${folder}zip/"
+refused 1 'held back' "it holds their next loss, although no writer has run" reads
+expect 0 "until its user confirms that" reads --allow-empty
+expect 1 "it sends no request that is refused" grep 'client onlooker: .*permission denied' 1.log
+
 begin plain/held/
 fill a/zip 20
 mkdir a/zip/empty

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "cli/bucket/keys.h"
-#include "cli/lib/shoal_gateway.h"
 #include "cli/status/sync_machines.h"
 #include "cli/term/connect.h"
 #include "cli/term/interrupt.h"
@@ -22,7 +21,6 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "crypto/prefix.h"
 #include "node/base/codec.h"
 #include "node/system/file_tree.h"
 #include "node/system/libc.h"
@@ -75,33 +73,9 @@ static bool find_space(const struct two_way *sync, const struct status_news *new
     return news->id != 0 && !news->summary.is_offline && !bucket_keys_may_have(folder) && sync_space_name(folder, out);
 }
 
-static bool may_write(const struct shoal_client *rights, const char *space) {
-    for (size_t i = 0; i < rights->write_prefix_count; i++) {
-        if (starts_with(space, rights->write_prefixes[i])) {
-            return true;
-        }
-    }
-    return rights->access != SHOAL_ACCESS_READ;
-}
-
-/* The node would log each refused record as a warning. */
-static int check_rights(struct shoal *shoal, const char *space) {
-    const struct shoal_client *rights;
-    if (!shoal_is_remote(shoal)) {
-        return 0;
-    }
-    struct shoal_op *op = shoal_op_set_timeout(shoal_rights(shoal), PUBLISH_TIMEOUT_MS);
-    int rc = shoal_rights_result(op, &rights);
-    if (rc == 0 && !may_write(rights, space)) {
-        rc = SHOAL_ERR_DENIED;
-    }
-    shoal_op_free(op);
-    return rc;
-}
-
 static int put_summary(struct shoal *shoal, const char *space, const struct status_news *news) {
     char key[HEX_SIZE(sizeof(news->id))];
-    TRY(check_rights(shoal, space));
+    TRY(store_check_rights(shoal, space));
     char *value = sync_summary_encode(&news->summary, false);
     (void)snprintf(key, sizeof(key), "%016" PRIx64, news->id);
     struct shoal_op *op = shoal_kv_put(shoal, space, key, value, strlen(value), NULL);

@@ -9,6 +9,11 @@
 #define ANY_STAMP 0
 #define DELETING_MS 3600000 /* A wrong clock only changes when the keys of a killed run can go. */
 
+static bool is_outdated(const struct two_way *sync, uint64_t stamp) {
+    uint64_t outdated;
+    return base_get(&sync->base, BASE_CLEARED, 0, &outdated, sizeof(outdated)) && outdated == stamp;
+}
+
 int confirm_load(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct stored_record record = {.path = CONFIRMED_PATH, .size_max = RECORD_SIZE_MAX, .stamp = sync->confirmed_stamp};
@@ -17,6 +22,9 @@ int confirm_load(struct two_way_pass *pass) {
         key_set_clear(&sync->confirmed.keys);
         confirmed_decode(&record.content, &sync->confirmed);
         sync->confirmed_stamp = record.stamp;
+    }
+    if (is_outdated(sync, record.stamp)) {
+        key_set_clear(&sync->confirmed.keys);
     }
     if (sync->confirmed.deleter == sync->identity || sys_wall_ms() >= record.stored_ms + DELETING_MS) {
         sync->confirmed.deleter = 0; /* That run was killed. */
@@ -66,6 +74,15 @@ int confirm_share(struct two_way_pass *pass, struct confirmations *given) {
     return rc;
 }
 
+/* A login that may only read cannot drop keys. It ignores this version of the record instead. */
+static void drop_keys(struct two_way_pass *pass, struct confirmations *returned) {
+    struct two_way *sync = pass->sync;
+    if (rewrite(pass, returned, false, sync->confirmed_stamp) == SHOAL_ERR_DENIED && pass_has_own_base(pass)) {
+        base_put(&sync->base, BASE_CLEARED, 0, &sync->confirmed_stamp, sizeof(sync->confirmed_stamp));
+        (void)home_save(sync);
+    }
+}
+
 /* A file has returned only if it was listed after its deletion had ended. So the record must be older than the
  * listing. If this fails, each whole pass of each machine tries again. */
 void confirm_drop_returned(struct two_way_pass *pass) {
@@ -77,7 +94,7 @@ void confirm_drop_returned(struct two_way_pass *pass) {
     if (returned.keys.count > 0 && pass->confirmed_stamp != sync->confirmed_stamp) {
         pass_repeat_whole(pass);
     } else if (returned.keys.count > 0) {
-        (void)rewrite(pass, &returned, false, sync->confirmed_stamp);
+        drop_keys(pass, &returned);
     }
     key_set_clear(&returned.keys);
 }

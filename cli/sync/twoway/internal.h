@@ -221,6 +221,9 @@ struct stored_record {
 };
 /* It fails only if a retry may succeed. A record that can never be read counts as empty, with a warning. */
 int store_read_record(struct two_way_pass *pass, struct stored_record *record);
+/* Returns SHOAL_ERR_DENIED if the login may only read this file or space. The node would log each refused record as a
+ * warning. */
+int store_check_rights(struct shoal *shoal, const char *name);
 /* Replaces the version that was read. Returns a status of libshoal. */
 int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content);
 

@@ -3,14 +3,17 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "cli/lib/shoal_gateway.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/sync/twoway/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/base/container.h"
 #include "node/system/libc.h"
 
 #define RECORD_NAME_SIZE (2 * PATH_MAX)
+#define RIGHTS_TIMEOUT_MS 2000
 
 /* ---- the directory as a source ----------------------------------------------------------------------------------- */
 
@@ -189,10 +192,36 @@ int store_read_record(struct two_way_pass *pass, struct stored_record *record) {
     return exit_code;
 }
 
+static bool may_write(const struct shoal_client *rights, const char *name) {
+    for (size_t i = 0; i < rights->write_prefix_count; i++) {
+        if (starts_with(name, rights->write_prefixes[i])) {
+            return true;
+        }
+    }
+    return rights->access != SHOAL_ACCESS_READ;
+}
+
+int store_check_rights(struct shoal *shoal, const char *name) {
+    const struct shoal_client *rights;
+    if (!shoal_is_remote(shoal)) {
+        return 0;
+    }
+    struct shoal_op *op = shoal_op_set_timeout(shoal_rights(shoal), RIGHTS_TIMEOUT_MS);
+    int rc = shoal_rights_result(op, &rights);
+    if (rc == 0 && !may_write(rights, name)) {
+        rc = SHOAL_ERR_DENIED;
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
 int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content) {
     char name[RECORD_NAME_SIZE];
+    struct shoal *shoal = pass->up.target_side.shoal;
+    if (store_check_rights(shoal, name_of_record(pass, record, name)) == SHOAL_ERR_DENIED) {
+        return SHOAL_ERR_DENIED;
+    }
     const struct shoal_change_options *options =
         SHOAL_OPTIONS(shoal_change_options, .if_absent = record->stamp == 0, .if_version = record->version);
-    return shoal_finish(shoal_put_bytes(pass->up.target_side.shoal, name_of_record(pass, record, name), content->bytes,
-                                        content->size, options));
+    return shoal_finish(shoal_put_bytes(shoal, name, content->bytes, content->size, options));
 }

@@ -20,7 +20,8 @@ enum base_kind {
     BASE_HELD,           /* for a path: its deletion is held back */
     BASE_HOLDS_ALL,      /* the next whole run holds all that is missing */
     BASE_LOSS,           /* the pending loss to which the cleared paths refer */
-    BASE_CLEARED,        /* for a path: it has been equal on both sides since that loss */
+    BASE_CLEARED,        /* for a path: it has been equal on both sides since that loss. In a two-way sync: the stamp
+                          * of a record of confirmations whose files have returned */
     BASE_LAST_SWARM,     /* the id of the source of the last single run */
     BASE_MIRRORED_SWARM, /* the id of a mirror's source; empty if it is unreadable */
     BASE_CURSOR,         /* for a swarm */
