@@ -152,7 +152,9 @@ for round in $(seq "$rounds"); do
     ok "round $round: $fitted_kb kB fitted"
 done
 
-dd if=/dev/urandom of="$work/mount/file" bs=1M count=300 conv=fsync 2>/dev/null && fail "the mount never fills up"
+# The batch of writes that fails is no part of the file, so the removal does not free its space.
+dd if=/dev/urandom of="$work/mount/file" bs=1M count=32 conv=fsync status=none || fail "cannot write to the mount"
+dd if=/dev/urandom of="$work/mount/file" bs=1M seek=32 count=300 conv=fsync 2>/dev/null && fail "the mount never fills up"
 rm "$work/mount/file" || fail "cannot remove in a full mount"
 [ "$(stat -f -c %b "$work/mount")" -gt 0 ] || fail "df shows a size of 0"
 dd if=/dev/urandom of="$work/mount/next" bs=1M count=20 conv=fsync status=none || fail "a write after rm fails"
