@@ -53,8 +53,9 @@ for shell in ${SHELLS:-bash zsh fish}; do
         python3 "$e2e/shell_terminal.py" "$shell" "$reference" "$(pid_of 1)"
 done
 
+# A slow command draws a progress line, and erases it.
 on_terminal() { # ARGUMENTS
-    SHOAL_DATA=$work/1 SHELL=/bin/sh script -qec "'$SHOAL' $1" /dev/null </dev/null | tr -d '\r'
+    SHOAL_DATA=$work/1 SHELL=/bin/sh script -qec "'$SHOAL' $1" /dev/null </dev/null | sed 's/.*\r\x1b\[K//' | tr -d '\r'
 }
 
 for line in 'ls -lt raw/ odd/' 'check ../odd docs/' 'rm -rn --max-size 0 raw/'; do
