@@ -30,6 +30,7 @@ reset_node() {
 }
 
 starts() {
+    rm -f "$work/1.port" # Another test may have got that port meanwhile, and no peer needs it.
     launch 1
     wait_for 60 "$page: the node serves or exits" ready_or_gone 1
     grep -q '^ready:' "$work/1.out"
