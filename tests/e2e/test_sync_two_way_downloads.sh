@@ -7,6 +7,7 @@
 . "$e2e/mounts_lib.sh"
 MIB=1048576
 KILL=9 INT=2 STOP=19
+ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 # for the preloaded library
 
 at_end() {
     unmount_all
