@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,12 +27,14 @@ struct fixture {
     int fd;
     struct log_writer *writer;
     struct sys_semaphore reported;
-    struct log_trouble last;
+    atomic_int error; /* of the last report */
+    _Atomic uint64_t dropped;
 };
 
 static void note_trouble(void *ctx, const struct log_trouble *trouble) {
     struct fixture *f = ctx;
-    f->last = *trouble;
+    f->error = trouble->error;
+    f->dropped = trouble->dropped;
     sys_semaphore_post(&f->reported);
 }
 
@@ -86,7 +89,7 @@ TEST(a_full_disk_only_delays_lines) {
     struct fixture f;
     fill_disk(&f);
     limit_files(RLIM_INFINITY);
-    assert_int_equal(f.last.error, EFBIG);
+    assert_int_equal(f.error, EFBIG);
     finish(&f, 0, "first\nsecond\nthird\n");
 }
 
@@ -136,7 +139,7 @@ TEST(a_paused_reader_loses_the_last_lines_and_they_are_counted) {
         add(&f, line);
     }
     sys_semaphore_wait(&f.reported);
-    assert_int_equal(f.last.dropped, 0);
+    assert_int_equal(f.dropped, 0);
 
     unsigned long count = 0;
     /* The thread may have taken a batch of any size before the queue was full. */
@@ -151,8 +154,8 @@ TEST(a_paused_reader_loses_the_last_lines_and_they_are_counted) {
     while (sys_read_all(ends[0], line, LINE_SIZE) == LINE_SIZE) {
         assert_int_equal(strtoul(line, NULL, 10), count++);
     }
-    assert_true(f.last.dropped > 0);
-    assert_int_equal(count + f.last.dropped, LINES);
+    assert_true(f.dropped > 0);
+    assert_int_equal(count + f.dropped, LINES);
     assert_int_equal(close(ends[0]), 0);
 }
 
