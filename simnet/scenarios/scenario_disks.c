@@ -47,6 +47,9 @@ void scenario_hung_state(struct script *s) {
     script_expect(s, !call || call->result.status == 0, "a removal fails while one state store hangs");
     script_expect(s, fixture_put(d, other, "a", 100) == 0, "a put fails while one state store hangs");
     script_expect(s, fixture_get(d, other, "a") == 0, "a get fails while one state store hangs");
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, s->failed || !peers_alive(node_peers(swarm_node(&d->stage.swarm, other)->node), leader),
+                  "a node whose state store hangs stays reachable");
     fixture_end(d);
 }
 
