@@ -9,11 +9,6 @@
 #define ANY_STAMP 0
 #define DELETING_MS 3600000 /* A wrong clock only changes when the keys of a killed run can go. */
 
-static bool is_outdated(const struct two_way *sync, uint64_t stamp) {
-    uint64_t outdated;
-    return base_get(&sync->base, BASE_CLEARED, 0, &outdated, sizeof(outdated)) && outdated == stamp;
-}
-
 int confirm_load(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct stored_record record = {.path = CONFIRMED_PATH, .size_max = RECORD_SIZE_MAX, .stamp = sync->confirmed_stamp};
@@ -23,7 +18,7 @@ int confirm_load(struct two_way_pass *pass) {
         confirmed_decode(&record.content, &sync->confirmed);
         sync->confirmed_stamp = record.stamp;
     }
-    if (is_outdated(sync, record.stamp)) {
+    if (home_ignores_confirmation(sync, record.stamp)) {
         key_set_clear(&sync->confirmed.keys);
     }
     if (sync->confirmed.deleter == sync->identity || sys_wall_ms() >= record.stored_ms + DELETING_MS) {
@@ -78,8 +73,7 @@ int confirm_share(struct two_way_pass *pass, struct confirmations *given) {
 static void drop_keys(struct two_way_pass *pass, struct confirmations *returned) {
     struct two_way *sync = pass->sync;
     if (rewrite(pass, returned, false, sync->confirmed_stamp) == SHOAL_ERR_DENIED && pass_has_own_base(pass)) {
-        base_put(&sync->base, BASE_CLEARED, 0, &sync->confirmed_stamp, sizeof(sync->confirmed_stamp));
-        (void)home_save(sync);
+        (void)home_ignore_confirmation(sync, sync->confirmed_stamp);
     }
 }
 

@@ -22,7 +22,13 @@
 
 #define LOCK_WAIT_MS 10000
 #define LOCK_RETRY_MS 50
-#define REFUSED_EMPTY_KEY 1 /* of an empty row of BASE_FOLDER, which release 0.8.0 ignores */
+
+/* The keys of BASE_FOLDER. The numbers are stored. Release 0.8.0 ignores an unknown key, but not an unknown kind. */
+enum folder_key {
+    FOLDER_NAME,                 /* with its final zero */
+    FOLDER_REFUSED_EMPTY,        /* empty */
+    FOLDER_IGNORED_CONFIRMATION, /* the stamp of that record, in 8 bytes */
+};
 
 static const char *root_of(const struct two_way *sync) {
     return sync->params.directory->root;
@@ -44,7 +50,7 @@ static void put_head(struct two_way *sync) {
     uint8_t identity[sizeof(uint64_t)];
     sync->is_copy = false;
     put_u64(identity, sync->identity);
-    base_put(&sync->base, BASE_FOLDER, 0, folder, strlen(folder) + 1);
+    base_put(&sync->base, BASE_FOLDER, FOLDER_NAME, folder, strlen(folder) + 1);
     base_put(&sync->base, BASE_IDENTITY, 0, identity, sizeof(identity));
 }
 
@@ -63,15 +69,28 @@ void home_adopt_copy(struct two_way *sync) {
 }
 
 bool home_has_refused_empty(const struct two_way *sync) {
-    return base_has(&sync->base, BASE_FOLDER, REFUSED_EMPTY_KEY);
+    return base_has(&sync->base, BASE_FOLDER, FOLDER_REFUSED_EMPTY);
 }
 
 int home_note_allow_empty(struct two_way *sync) {
     if (!sync->params.options->plan.allow_empty) {
-        base_put(&sync->base, BASE_FOLDER, REFUSED_EMPTY_KEY, "", 0);
+        base_put(&sync->base, BASE_FOLDER, FOLDER_REFUSED_EMPTY, "", 0);
     } else {
-        base_drop(&sync->base, BASE_FOLDER, REFUSED_EMPTY_KEY);
+        base_drop(&sync->base, BASE_FOLDER, FOLDER_REFUSED_EMPTY);
     }
+    return home_save(sync);
+}
+
+bool home_ignores_confirmation(const struct two_way *sync, uint64_t stamp) {
+    uint8_t ignored[sizeof(uint64_t)];
+    return base_get(&sync->base, BASE_FOLDER, FOLDER_IGNORED_CONFIRMATION, ignored, sizeof(ignored)) &&
+           get_u64(ignored) == stamp;
+}
+
+int home_ignore_confirmation(struct two_way *sync, uint64_t stamp) {
+    uint8_t ignored[sizeof(uint64_t)];
+    put_u64(ignored, stamp);
+    base_put(&sync->base, BASE_FOLDER, FOLDER_IGNORED_CONFIRMATION, ignored, sizeof(ignored));
     return home_save(sync);
 }
 
@@ -117,7 +136,7 @@ static int find_identity(const struct two_way *sync, bool has_inodes, uint64_t *
 }
 
 static int check_head(struct two_way *sync) {
-    const char *folder = base_text(&sync->base, BASE_FOLDER, 0);
+    const char *folder = base_text(&sync->base, BASE_FOLDER, FOLDER_NAME);
     uint8_t identity[sizeof(uint64_t)] = {0};
     if (folder && strcmp(folder, sync->params.folder->root) != 0) {
         cli_error("sync: %s is synced with %s; to merge it with %s instead, first remove %s/" TWO_WAY_HOME

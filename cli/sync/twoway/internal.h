@@ -122,6 +122,9 @@ void home_adopt_copy(struct two_way *sync); /* once it has a bookmark of its own
 /* Whether the last run has lacked --allow-empty. If not, that option may be a standing one. */
 bool home_has_refused_empty(const struct two_way *sync);
 int home_note_allow_empty(struct two_way *sync);
+/* The base can name one version of the record of confirmations, whose files have returned. */
+bool home_ignores_confirmation(const struct two_way *sync, uint64_t stamp);
+int home_ignore_confirmation(struct two_way *sync, uint64_t stamp);
 int home_lock_watcher(struct two_way *sync);
 
 /* ignore.c */

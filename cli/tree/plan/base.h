@@ -20,14 +20,13 @@ enum base_kind {
     BASE_HELD,           /* for a path: its deletion is held back */
     BASE_HOLDS_ALL,      /* the next whole run holds all that is missing */
     BASE_LOSS,           /* the pending loss to which the cleared paths refer */
-    BASE_CLEARED,        /* for a path: it has been equal on both sides since that loss. In a two-way sync: the stamp
-                          * of a record of confirmations whose files have returned */
+    BASE_CLEARED,        /* for a path: it has been equal on both sides since that loss */
     BASE_LAST_SWARM,     /* the id of the source of the last single run */
     BASE_MIRRORED_SWARM, /* the id of a mirror's source; empty if it is unreadable */
     BASE_CURSOR,         /* for a swarm */
     BASE_BOOKMARK,       /* for a swarm */
     BASE_HALT,           /* for a swarm: a mirror waits until the user accepts it */
-    BASE_FOLDER,         /* of a two-way sync, with its final zero; the next three also belong to that */
+    BASE_FOLDER,         /* of a two-way sync, with the keys of cli/sync/twoway/home.c; so are the next three */
     BASE_IDENTITY,       /* of the directory that holds this base */
     BASE_AGREED,         /* for a path; see cli/sync/twoway/rows_internal.h */
     BASE_INTENT,

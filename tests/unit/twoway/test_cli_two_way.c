@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "cli/sync/base_file.h"
-#include "cli/sync/twoway/merge_internal.h"
+#include "cli/sync/twoway/internal.h"
 #include "node/base/codec.h"
 #include "tests/unit/test.h"
 
@@ -317,6 +317,21 @@ TEST(only_a_marked_row_has_a_byte_after_its_path) {
     assert_memory_equal(value + size - 6, "file\0\2", 6);
     assert_true(rows_get(&base, rows_key(path), path.path, &row) && row.mark == ROW_COPIED && row.size == 7);
     base_release(&base);
+}
+
+TEST(a_base_of_format_1_keeps_the_keys_of_its_folder) {
+    const uint64_t stamp = 0x4584dca9eb52e1bd;
+    struct two_way sync = {0};
+    assert_true(base_file_read(AT_FDCWD, SOURCE_TOP "/tests/compat/sync-base-1/base", &sync.base));
+    assert_false(home_has_refused_empty(&sync));
+    assert_false(home_ignores_confirmation(&sync, stamp));
+    base_release(&sync.base);
+
+    assert_true(base_file_read(AT_FDCWD, SOURCE_TOP "/tests/compat/sync-base-1-keys/base", &sync.base));
+    assert_true(home_has_refused_empty(&sync));
+    assert_true(home_ignores_confirmation(&sync, stamp));
+    assert_false(home_ignores_confirmation(&sync, stamp + 1));
+    base_release(&sync.base);
 }
 
 TEST(a_base_of_format_1_keeps_its_rows) {
