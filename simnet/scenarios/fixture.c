@@ -8,6 +8,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/store/store.h"
 #include "simnet/runner/losses.h"
 #include "simnet/swarm/storage.h"
@@ -392,7 +393,7 @@ static void aside_responded(void *ctx, const struct user_result *result) {
 void fixture_untracked(struct sim_fixture *d, uint32_t node, const struct user_request *request,
                        struct fixture_untracked *a) {
     struct user_request q = *request;
-    q.timeout_us = STAGE_CALL_US;
+    q.timeout_us = MAX(q.timeout_us, STAGE_CALL_US);
     a->received = false;
     user_call(fixture_host(d, node), &q, aside_responded, a);
 }

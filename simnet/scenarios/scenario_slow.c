@@ -1,7 +1,11 @@
 /* Disks whose syncs take seconds: the swarm becomes slower, and does not stop (I14). */
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "crypto/errors.h"
 #include "simnet/runner/redundancy.h"
 #include "simnet/runner/slowness.h"
 #include "simnet/scenarios/remedies.h"
@@ -13,6 +17,9 @@
 #define SETTLE_MS 90000
 #define CRAWLING_US (12 * SIM_SECOND)
 #define FAILOVER_MS 2000
+#define MOVERS 6
+#define MOVE_SECONDS_MAX 180
+#define PATIENCE_SECONDS 50 /* Syncs of three seconds extend a transaction's 20 seconds to more than this. */
 
 static struct sim_fixture *form(struct script *s, uint32_t nodes) {
     return sim_fixture_new(
@@ -87,6 +94,66 @@ void scenario_slow_quorum(struct script *s) {
                                            .crash_after_us = prng_mix(s->seed + i) % (40 * SIM_SECOND)});
         fixture_end(d);
     }
+}
+
+static struct user_request request_of_mover(enum user_kind kind, uint32_t mover) {
+    struct user_request q = {.kind = kind, .timeout_us = MOVE_SECONDS_MAX * (uint64_t)SIM_SECOND};
+    snprintf(q.name, sizeof(q.name), "moves/%" PRIu32, mover);
+    return q;
+}
+
+static int finish(struct sim_fixture *d, const struct user_request *q, struct fixture_untracked *call) {
+    fixture_untracked(d, 1, q, call);
+    fixture_wait_untracked(d, call);
+    return call->result.status;
+}
+
+/* A move may lose to the others until its time is over. A mere timeout would leave its outcome unknown. */
+static void await_moves(struct sim_fixture *d, const struct fixture_untracked *moves) {
+    for (uint32_t second = 0; second < MOVE_SECONDS_MAX; second++) {
+        for (uint32_t i = 0; i < MOVERS; i++) {
+            const int status = moves[i].received ? moves[i].result.status : 0;
+            const bool may_be_busy = second >= PATIENCE_SECONDS;
+            script_expect(d->script, status == 0 || (status == ERR_BUSY && may_be_busy),
+                          "a move returns %s after %" PRIu32 " s", err_name(status), second);
+        }
+        fixture_run_for(d, 1000);
+    }
+}
+
+/* All moves have the same target, so their transactions abort each other and restart. */
+void scenario_slow_moves(struct script *s) {
+    struct sim_fixture *d = form(s, 3);
+    struct fixture_untracked *moves = calloc(MOVERS, sizeof(*moves));
+    CHECK(moves);
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_slow_syncs(fixture_host(d, node), SLOWNESS_SYNC_US_MAX);
+    }
+    for (uint32_t i = 0; i < MOVERS; i++) {
+        struct user_request put = request_of_mover(USER_PUT, i);
+        put.content = i + 1;
+        put.size = 100;
+        script_require(s, finish(d, &put, &moves[i]) == 0, "a file is stored");
+    }
+
+    for (uint32_t i = 0; i < MOVERS; i++) {
+        struct user_request move = request_of_mover(USER_MOVE, i);
+        snprintf(move.after, sizeof(move.after), "moves/%d", MOVERS);
+        fixture_untracked(d, 1 + i % 3, &move, &moves[i]);
+    }
+    await_moves(d, moves);
+
+    for (uint32_t i = 0; i <= MOVERS; i++) {
+        struct user_request q = request_of_mover(USER_GET, i);
+        const bool has_moved = i < MOVERS && moves[i].result.status == 0;
+        script_expect(s, finish(d, &q, &moves[0]) == (has_moved ? ERR_NOT_FOUND : 0),
+                      "the names differ from the results of the moves");
+        q.kind = USER_REMOVE; /* The final listings must not find these files. */
+        q.now = true;
+        (void)finish(d, &q, &moves[0]);
+    }
+    fixture_end(d);
+    free(moves);
 }
 
 /* One long sync does not make a disk slow, so the next one is noticed as soon as the first. */

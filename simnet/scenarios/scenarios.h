@@ -319,6 +319,7 @@
     X(slow_leader, "slow-leader", "I14, a node with slow syncs leads only what no other can")                          \
     X(slow_leader_stays, "slow-leader-stays", "I14, requests wait for a slow leader that no other node can replace")   \
     X(slow_quorum, "slow-quorum", "I14, a swarm with slow syncs on all nodes survives the death of one")               \
+    X(slow_moves, "slow-moves", "I14, moves that conflict on slow disks outlast the usual timeouts")                   \
     X(hang_after_hang, "hang-after-hang", "one hang of a disk does not delay the detection of the next")               \
     X(hang_after_pauses, "hang-after-pauses", "nor do two pauses of all disks, if they have been fast since")          \
     X(crawling_disk, "crawling-disk", "I26, a disk that hangs most of the time goes out when the status promises")     \
