@@ -81,8 +81,16 @@ logs watcher 'whole tree'
 mv a/film a/renamed
 must sync --two-way a "$folder"
 wait_for 120 "the rename of a file that does not fit twice" cmp -s a/renamed small/b/renamed
-stop watcher
 ok "a watcher renames a file that does not fit twice"
+
+# A deletion waits for a failed file of its size and time, which may be the same one. Here that file needs its space.
+random_file a/renamed-sequel 13000000
+touch -r a/renamed a/renamed-sequel
+rm a/renamed
+must sync --two-way a "$folder"
+wait_for 120 "a file that fits only in place of a similar one" cmp -s a/renamed-sequel small/b/renamed-sequel
+stop watcher
+ok "a watcher makes room for another file of the same size and time"
 
 leave_kib() {
     cat /dev/zero >>small/other 2>/dev/null
