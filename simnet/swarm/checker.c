@@ -318,11 +318,11 @@ static uint64_t first_unseen(const struct checker_view *v, const struct raft *r,
     return (seen > base ? seen : base) + 1;
 }
 
-_Static_assert(PROTOCOL_NEWEST == 15, "oldest_member_reads needs a case for each earlier version");
+_Static_assert(PROTOCOL_NEWEST == 16, "oldest_member_reads needs a case for each earlier version");
 
 static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e) {
     if (!programs_has_older(swarm, 13)) {
-        return true; /* Protocols 14 and 15 add no command. */
+        return true; /* Protocols 14 to 16 add no command. */
     }
     if (!programs_has_older(swarm, 12)) {
         return version_12_entry(e->data, e->size);
