@@ -12,6 +12,7 @@
 #include "simnet/world/sim.h"
 
 #define FAULT_HANG_US_MAX (15 * SIM_SECOND)
+#define FAULT_PAUSE_US_MAX (12 * SIM_SECOND)
 #define FAULT_SYNC_US_MAX (4 * SIM_SECOND)
 #define FAULT_SEEK_US (10 * SIM_MS)
 #define FAULT_COLD_PAGES_MAX 4096
@@ -170,6 +171,20 @@ void begin_hung_disk(struct plan_fault *f) {
         sim_disk_hang_one(plan_host(f->plan, f->host), one, f->until_us);
         plan_describe(f, "node %" PRIu32 ", %s", f->host, env_name(one));
     }
+}
+
+/* The pause may outlast the fault, as a hang does. */
+static void pause_disks(struct plan_fault *f) {
+    const uint64_t pause_us = prng_range(&f->prng, SIM_SECOND, FAULT_PAUSE_US_MAX);
+    for (uint32_t host = 1; host <= f->plan->swarm->count; host++) {
+        sim_disk_hang(plan_host(f->plan, host), sim_now_us(fault_sim(f)) + pause_us);
+    }
+    fault_step_after(f, pause_disks, pause_us + prng_range(&f->prng, 100 * SIM_MS, FAULT_PAUSE_US_MAX));
+}
+
+void begin_paused_disks(struct plan_fault *f) {
+    plan_describe(f, "all nodes");
+    pause_disks(f);
 }
 
 void begin_commit(struct plan_fault *f) {

@@ -45,7 +45,8 @@ uint64_t fault_keeps_us(const struct plan_fault *f) {
     if (f->kind == PLAN_CLOCK_BOOT) {
         return FAULT_CLOCK_BOOT_US;
     }
-    if (f->kind == PLAN_OFF_SITE || f->kind == PLAN_FORWARDER || f->kind == PLAN_RANGE_HOLDER) {
+    if (f->kind == PLAN_OFF_SITE || f->kind == PLAN_FORWARDER || f->kind == PLAN_RANGE_HOLDER ||
+        f->kind == PLAN_PAUSED_DISKS) {
         return FAULT_LONG_US;
     }
     if (f->kind == PLAN_TURNOVER) {
