@@ -586,6 +586,7 @@ static int make_parts(struct node *n) {
                                              .ctx = n}};
     fit_logs(&groups.tuning, params->capacity);
     TRY(groups_new(&groups, &n->groups));
+    n->ping.incarnation = groups_client(n->groups);
 
     struct chunks_params chunks = {.clock = params->clock,
                                    .random = params->random,
@@ -658,7 +659,6 @@ int node_new(const struct node_params *params, struct node **ret_node) {
         return rc;
     }
 
-    n->ping.incarnation = random_u64(params->random);
     listen_to_ports(n);
     periodic_check_while_booting(n);
     boot_load(n);

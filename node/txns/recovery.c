@@ -45,7 +45,7 @@ static int recovery_row(void *ctx, struct leader_task_page *page) {
     recovery->intent = row.intent;
     recovery->decided = recovery->commits = row.decided;
     recovery->step = row.decided ? RECOVERY_RESOLVE : RECOVERY_PUSH;
-    const uint64_t age_ms = groups_timeout_ms(txns->params.groups, GROUPS_ANY, RECOVERY_AGE_MS);
+    const uint64_t age_ms = groups_client_timeout_ms(txns->params.groups, row.intent.id.client, RECOVERY_AGE_MS);
     recovery->item.failed = groups_stamp_ms(txns->params.groups, page->group) < row.stamp_ms + age_ms;
     if (!row.decided) {
         recovery->count = 1;

@@ -134,6 +134,11 @@ static bool is_older(const struct transaction *tx, const struct txn_intent *othe
     return tx->id.seq < other->id.seq;
 }
 
+static bool has_waited_enough(const struct transaction *tx, const struct txn_intent *holder) {
+    const uint64_t wait_ms = groups_client_timeout_ms(tx->txns->params.groups, holder->id.client, TXNS_WAIT_MAX_MS);
+    return now_of(tx) >= tx->blocked_ms + wait_ms;
+}
+
 static void holder_resolved(void *ctx, int status, const struct raft_config *config,
                             const struct command_result *result) {
     struct transaction_part *part = ctx;
@@ -198,9 +203,8 @@ static void transaction_fire(struct timer *timer) {
 static void part_blocked(struct transaction_part *part, const struct command_result *result) {
     struct transaction *tx = part->transaction;
     uint32_t which = (uint32_t)(part - tx->parts);
-    uint64_t now = now_of(tx);
     if (tx->blocked_ms == 0) {
-        tx->blocked_ms = now;
+        tx->blocked_ms = now_of(tx);
     }
 
     part->state = PART_BLOCKED;
@@ -211,8 +215,7 @@ static void part_blocked(struct transaction_part *part, const struct command_res
         refuse(tx, which, ERR_INVALID);
     } else if (is_overdue(tx)) {
         refuse(tx, which, ERR_BUSY);
-    } else if (is_older(tx, &part->holder) ||
-               now >= tx->blocked_ms + groups_timeout_ms(tx->txns->params.groups, GROUPS_ANY, TXNS_WAIT_MAX_MS)) {
+    } else if (is_older(tx, &part->holder) || has_waited_enough(tx, &part->holder)) {
         push(part);
     } else if (tx->timer.slot == 0) {
         retry_later(tx);

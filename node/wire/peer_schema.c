@@ -77,8 +77,9 @@ static const struct field ping_fields[] = {
     F_RANGE(struct peer_ping, fork, 0, FORK_YIELDED),
     F_RANGE(struct peer_ping, sync_ms, 0, PEER_SYNC_MS_MAX),
     F_UINT(struct peer_ping, lag_s),
+    F_BOOL(struct peer_ping, has_recovered),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 10};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 11};
 
 static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
                                             F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1)};

@@ -322,6 +322,11 @@
     X(slow_moves, "slow-moves", "I14, moves that conflict on slow disks outlast the usual timeouts")                   \
     X(hang_after_hang, "hang-after-hang", "one hang of a disk does not delay the detection of the next")               \
     X(hang_after_pauses, "hang-after-pauses", "nor do two pauses of all disks, if they have been fast since")          \
+    X(disks_pause, "disks-pause", "all arcs serve soon after several pauses of all disks")                             \
+    X(death_after_pauses, "death-after-pauses", "a failover after pauses of all disks is as fast as any other")        \
+    X(uneven_disks, "uneven-disks", "I14, no request fails on disks that are slow for most of the time")               \
+    X(txn_beside_slow, "txn-beside-slow", "a slow disk does not delay the recovery of a dead node's transactions")     \
+    X(txn_on_slow, "txn-on-slow", "I14, a transaction that waits for a slow disk is not taken for abandoned")          \
     X(crawling_disk, "crawling-disk", "I26, a disk that hangs most of the time goes out when the status promises")     \
     X(lasting_links, "lasting-links", "I26, redundancy returns under each lasting fault of a link")                    \
     X(lasting_relay, "lasting-relay", "I26, the fault of a relay's link costs neither end of its circuits")            \

@@ -40,3 +40,21 @@ must_serve() {
 led_by() { # N
     shoal "$1" metrics | sed -n 's/^shoal_arcs_led\({.*}\)\{0,1\} //p'
 }
+
+# begin_writes N: writes the key n of enough spaces to reach most arcs, without changing its value.
+SPACES=32 writers=
+begin_writes() {
+    local space
+    for space in $(seq "$SPACES"); do
+        printf '{"space": "s%s", "then": [{"add": "n", "by": 0}]}' "$space" | shoal "$1" txn >/dev/null &
+        writers="$writers $!"
+    done
+}
+
+await_writes() {
+    local writer
+    for writer in $writers; do
+        wait "$writer" || fail "a write fails although a quorum works"
+    done
+    writers=
+}

@@ -43,7 +43,10 @@ void watch_begin(struct groups *g, enum watch_kind kind);
 uint64_t watch_longest_stall_ms(const struct groups *g);
 /* Call it when a write to the log has completed, before its watch is restarted. */
 void disk_speed_note_write(struct groups *g);
-/* Returns the sync time of the group's fastest reachable majority, or 0 if that is fast. */
+/* Call it after that write's results are handled. It probes an idle log that may have recovered, without a pause. */
+void disk_speed_confirm_recovery(struct groups *g);
+bool disk_speed_has_recovered(const struct disk_record *s); /* Whether many writes in a row have been short. */
+/* Returns the current sync time of the group's fastest reachable majority, or 0 if that is fast. */
 uint32_t disk_speed_of_quorum(const struct groups *g, uint32_t group);
 /* Returns whether the node's disk is too slow to lead, beside that of another voter (balance.c). */
 bool balance_is_slow(const struct replica *r, uint32_t node);

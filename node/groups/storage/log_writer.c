@@ -99,6 +99,7 @@ static void log_op_done(struct disk_op *op, int status) {
         item_done(write->groups, item);
         persist_item_free(item);
     }
+    disk_speed_confirm_recovery(write->groups);
     free(write);
 }
 

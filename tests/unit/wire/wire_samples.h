@@ -135,7 +135,8 @@ static inline void sample_pings(struct samples *s) {
                              0,
                              FORK_NONE,
                              0,
-                             0};
+                             0,
+                             false};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -162,7 +163,8 @@ static inline void sample_pings(struct samples *s) {
                               0,
                               FORK_NONE,
                               0,
-                              0};
+                              0,
+                              false};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);
@@ -375,6 +377,8 @@ static inline void sample_fork(struct samples *s) {
     sample_done(s, "peer", "ping", "yielded", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.sync_ms = 3000}, &s->buf);
     sample_done(s, "peer", "ping", "slow", FRAME_PREFIX);
+    peer_ping_frame(&(const struct peer_ping){.sync_ms = 9000, .has_recovered = true}, &s->buf);
+    sample_done(s, "peer", "ping", "recovered", FRAME_PREFIX);
 }
 
 static inline void sample_versions(struct samples *s) {
