@@ -77,7 +77,7 @@ static const struct field ping_fields[] = {
     F_RANGE(struct peer_ping, fork, 0, FORK_YIELDED),
     F_RANGE(struct peer_ping, sync_ms, 0, PEER_SYNC_MS_MAX),
     F_UINT(struct peer_ping, lag_s),
-    F_BOOL(struct peer_ping, has_recovered),
+    F_RANGE(struct peer_ping, recovered_ms, 0, PEER_SYNC_MS_MAX),
 };
 const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 11};
 

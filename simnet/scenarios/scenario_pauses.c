@@ -16,6 +16,7 @@
 #define NAMES_TRIED_MAX 1000
 #define SETTLE_MS 30000
 #define PAUSE_MS 9000
+#define BUSY_SYNC_US (250 * SIM_MS)
 #define AFTER_PAUSE_MS 6000
 #define DEATH_AFTER_MS 2000
 #define FAILOVER_MS 8000
@@ -69,7 +70,7 @@ static void expect_within(struct sim_fixture *d, uint64_t took_ms, uint64_t limi
 
 /* ---- pauses ------------------------------------------------------------------------------------------------------ */
 
-/* Returns at the end of the last pause. Each pause meets a write on every node. */
+/* Returns at the end of the last pause. Each pause meets a write on every node. Some storages stay busy afterwards. */
 static void pause_all(struct sim_fixture *d, char (*names)[NAME_SIZE], uint32_t nodes) {
     const uint64_t seed = d->script->seed;
     for (uint32_t pause = 0; pause < 2 + seed / 2 % 3; pause++) {
@@ -81,6 +82,9 @@ static void pause_all(struct sim_fixture *d, char (*names)[NAME_SIZE], uint32_t 
             (void)space_send_step(d, 1 + i % nodes, names[i], step_add("n", 1));
         }
         fixture_run_for(d, PAUSE_MS);
+    }
+    for (uint32_t node = 1; node <= nodes && seed % 5 == 0; node++) {
+        sim_disk_slow_syncs(fixture_host(d, node), BUSY_SYNC_US);
     }
 }
 

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define DISK_FAST_WRITES 16 /* After so many short writes in a row, the watchdog gives a disk no more time. */
+
 struct groups;
 struct replica;
 
@@ -25,6 +27,7 @@ struct disk_record {
     struct sync_sample {
         uint64_t took_ms, ended_ms;
     } last_long, usual;
+    uint64_t latest_ms[4]; /* The times of the last writes, the newest first. */
     uint64_t short_writes; /* Since the last long one. */
     uint64_t probe_ms;     /* When an idle log is measured again; 0 for never. */
 
@@ -45,7 +48,6 @@ uint64_t watch_longest_stall_ms(const struct groups *g);
 void disk_speed_note_write(struct groups *g);
 /* Call it after that write's results are handled. It probes an idle log that may have recovered, without a pause. */
 void disk_speed_confirm_recovery(struct groups *g);
-bool disk_speed_has_recovered(const struct disk_record *s); /* Whether many writes in a row have been short. */
 /* Returns the current sync time of the group's fastest reachable majority, or 0 if that is fast. */
 uint32_t disk_speed_of_quorum(const struct groups *g, uint32_t group);
 /* Returns whether the node's disk is too slow to lead, beside that of another voter (balance.c). */

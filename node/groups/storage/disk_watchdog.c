@@ -14,7 +14,7 @@ void watch_begin(struct groups *g, enum watch_kind kind) {
 }
 
 bool groups_disk_stuck(const struct groups *g) {
-    const uint32_t sync_ms = disk_speed_has_recovered(&g->speed) ? 0 : groups_sync_ms(g);
+    const uint32_t sync_ms = g->speed.short_writes < DISK_FAST_WRITES ? groups_sync_ms(g) : 0;
     const uint64_t slow_ms = MIN(STUCK_SYNCS * sync_ms, DISK_HUNG_MS);
     const uint64_t limit_ms[WATCHES] = {[WATCH_LOG] = MAX(GROUPS_STUCK_MS, slow_ms),
                                         [WATCH_STATE] = GROUPS_STATE_STUCK_MS,

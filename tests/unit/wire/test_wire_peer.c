@@ -93,7 +93,7 @@ TEST(test_ping) {
                            FORK_YIELDED,
                            800,
                            5,
-                           true};
+                           30};
     struct peer_ping out;
     enum peer_kind kind;
     peer_ping_frame(&in, &b);
@@ -117,7 +117,7 @@ TEST(test_ping) {
     assert_int_equal(out.usable_bytes, 7000);
     assert_int_equal(out.sync_ms, 800);
     assert_int_equal(out.lag_s, 5);
-    assert_true(out.has_recovered);
+    assert_int_equal(out.recovered_ms, 30);
     assert_int_equal(out.fork, FORK_YIELDED);
     assert_int_equal(out.scrub.ended_ms, 1);
     assert_int_equal(out.scrub.rows, 2);

@@ -136,7 +136,7 @@ static inline void sample_pings(struct samples *s) {
                              FORK_NONE,
                              0,
                              0,
-                             false};
+                             0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -164,7 +164,7 @@ static inline void sample_pings(struct samples *s) {
                               FORK_NONE,
                               0,
                               0,
-                              false};
+                              0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);
@@ -377,7 +377,7 @@ static inline void sample_fork(struct samples *s) {
     sample_done(s, "peer", "ping", "yielded", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.sync_ms = 3000}, &s->buf);
     sample_done(s, "peer", "ping", "slow", FRAME_PREFIX);
-    peer_ping_frame(&(const struct peer_ping){.sync_ms = 9000, .has_recovered = true}, &s->buf);
+    peer_ping_frame(&(const struct peer_ping){.sync_ms = 9000, .recovered_ms = 30}, &s->buf);
     sample_done(s, "peer", "ping", "recovered", FRAME_PREFIX);
 }
 
