@@ -54,7 +54,8 @@ struct composing {
     files_done_cb *done; /* NULL if it was abandoned */
     void *ctx;
     enum composing_state state;
-    uint32_t refs;         /* pending callbacks */
+    uint32_t refs; /* pending callbacks */
+    struct leftover leftover;
     struct files_put *put; /* NULL once the put is over */
     struct name to;
     struct buf names;
@@ -90,6 +91,7 @@ static size_t bytes_of_parts(const struct composing *c) {
 }
 
 static void composing_free(struct composing *c) {
+    leftover_end(&c->leftover);
     TAILQ_REMOVE(&c->files->compositions, c, link);
     CHECK(c->files->parts >= bytes_of_parts(c) && c->files->parts_kept >= c->kept);
     CHECK(c->taken <= c->requested && c->files->parts_requested >= c->requested - c->taken);
@@ -833,6 +835,7 @@ void files_compose_end(struct composing *c) {
 }
 
 void files_compose_abandon(struct composing *c) {
+    leftover_begin(&c->leftover, groups_leftover_bytes(c->files->params.groups), c->names.size);
     c->done = NULL;
     if (c->tree) {
         tree_compose_abandon(c->tree);

@@ -17,9 +17,11 @@ struct offered_put {
     size_t content_left;       /* of the current record */
     struct files_offer *offer; /* for the current record */
     bool ended, abandoned;
+    struct leftover leftover;
 };
 
 static void offered_free(struct offered_put *o) {
+    leftover_end(&o->leftover);
     TAILQ_REMOVE(&o->files->offered_puts, o, link);
     buf_release(&o->body);
     free(o);
@@ -175,6 +177,7 @@ void offered_put_end(struct offered_put *o, const struct system_part *system) {
 
 void offered_put_abandon(struct offered_put *o) {
     o->abandoned = true;
+    leftover_begin(&o->leftover, groups_leftover_bytes(o->files->params.groups), files_put_held(o->put));
     cancel_offer(o);
     buf_release(&o->body);
     chunk_writer_flush(&o->put->writer);

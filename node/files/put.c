@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/base/remedy.h"
 #include "node/files/put_internal.h"
@@ -14,6 +15,7 @@ void put_chunk_free(struct files_put *p, struct put_chunk *chunk) {
 }
 
 static void put_free(struct files_put *p) {
+    leftover_end(&p->leftover);
     TAILQ_REMOVE(&p->files->puts, p, link);
     timer_stop(p->files->params.timers, &p->timer);
     buf_release(&p->fill);
@@ -188,6 +190,7 @@ static void put_report(struct files_put *p) {
         return;
     }
     p->reported = true;
+    leftover_begin(&p->leftover, groups_leftover_bytes(p->files->params.groups), MIN(p->size, INLINE_MAX));
     if (!p->abandoned) {
         put_warn_if_plain(p);
         p->refs++;

@@ -55,6 +55,7 @@ struct files_put {
     bool abandoned, reported;
     enum put_lookup lookup;
     uint32_t refs; /* pending callbacks; freed at 0 once the result is reported */
+    struct leftover leftover;
     struct slow_version slow;
     struct timer timer; /* checks progress; in state OVER, reports the result */
     struct files_result result;

@@ -26,6 +26,7 @@ struct quota_query {
     struct files_bucket bucket; /* the result of the count */
     quota_cb *done;             /* NULL for a background query */
     void *ctx;
+    struct leftover leftover;
 };
 
 static struct quota_query *request_new(struct files *f, const struct name *name) {
@@ -38,6 +39,7 @@ static struct quota_query *request_new(struct files *f, const struct name *name)
 }
 
 static void request_free(struct quota_query *q) {
+    leftover_end(&q->leftover);
     TAILQ_REMOVE(&q->files->quota_queries, q, link);
     free(q);
 }
@@ -242,6 +244,7 @@ void files_quota_cancel(struct files *f, const void *ctx) {
     TAILQ_FOREACH(q, &f->quota_queries, link) {
         if (q->ctx == ctx) {
             q->done = ignore_verdict;
+            leftover_begin(&q->leftover, groups_leftover_bytes(f->params.groups), 0);
         }
     }
 }

@@ -6,6 +6,7 @@
 #include "node/fs/internal.h"
 
 void fs_call_free(struct fs_call *call) {
+    leftover_end(&call->leftover);
     struct fs *fs = call->fs;
     if (call->slot == FS_SLOT_AWAITED) {
         TAILQ_REMOVE(&fs->waiting, call, wait_link);

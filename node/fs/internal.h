@@ -45,6 +45,8 @@ struct fs_call {
     struct timer timer;
     int status; /* that the timer reports */
     uint32_t attempts;
+    size_t proposed_bytes; /* the data of a change */
+    struct leftover leftover;
     char caller[FS_CALLER_MAX + 1]; /* of a FS_POLL */
 
     /* FS_READ and FS_STORE */

@@ -101,6 +101,7 @@ void groups_free(struct groups *g) {
     if (!g) {
         return;
     }
+    CHECK(g->calls.leftover_bytes == 0); /* Their modules are freed first. */
     persist_release(g);
     calls_release(g);
     while (!TAILQ_EMPTY(&g->requests)) {

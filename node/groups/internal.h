@@ -438,6 +438,7 @@ struct groups {
         uint64_t record;         /* Record number of the last operation submitted to the log writer. */
         uint64_t bytes;          /* Sum of all retained logs. */
         uint64_t excess;         /* Sum of each log's excess over compact_bytes. */
+        uint64_t proposed_bytes; /* Sum of the pending proposals, and of those that wait for their guard. */
         uint64_t burst_end_ms;   /* See admission_follows_burst. */
         uint32_t compact_bytes;  /* Compaction threshold: the tuned value, or a log's share of logs_bytes_max. */
         uint64_t backlog_bytes;  /* Sum of all backlogs. */
@@ -465,6 +466,7 @@ struct groups {
     struct {
         TAILQ_HEAD(, group_call) list;
         uint32_t count;
+        size_t leftover_bytes;
         uint64_t client;
         uint64_t next_seq;
         struct open_seq *open_seqs; /* Outstanding sequence numbers, hashed by seq. */

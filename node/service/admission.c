@@ -3,10 +3,13 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/service/streams_internal.h"
 
 #define OPERATOR_REQUESTS 4 /* a connection may have this many administrative requests beyond the node's limit */
+/* Reads are refused later than uploads, so that abandoned uploads do not stop them. */
+#define LEFTOVER_BYTES_MAX (2 * SERVICE_BODY_BYTES_MAX)
 
 static int check(const struct connection *c, enum resource resource, size_t amount, char *why, size_t why_size) {
     const enum account_verdict verdict = account_check(&c->account, resource, amount);
@@ -15,6 +18,23 @@ static int check(const struct connection *c, enum resource resource, size_t amou
         return ERR_BUSY;
     }
     return 0;
+}
+
+/* Any other request counts until it ends, so it leaves nothing behind. */
+static int check_leftovers(const struct connection *c, const struct operation *op, char *why, size_t why_size) {
+    const size_t bytes = clients_leftover_bytes(c->clients);
+    size_t bytes_max = LEFTOVER_BYTES_MAX;
+    if (op->input) {
+        bytes_max = saturating_sub(SERVICE_BODY_BYTES_MAX, c->clients->usage.used[RESOURCE_BODY_BYTES]);
+    }
+    if (!op->abandon || bytes <= bytes_max) {
+        return 0;
+    }
+    (void)snprintf(why, why_size,
+                   "this node is overloaded, and still holds %zu bytes for requests that their clients have given up; "
+                   "retry later with a longer timeout, or use another node",
+                   bytes);
+    return ERR_BUSY;
 }
 
 /* A watch never ends by itself, and so its connection keeps a slot. Some slots must remain for lease renewals. */
@@ -48,6 +68,7 @@ int stream_admit(struct channel *channel, const struct client_message *message, 
     if (s->charges[RESOURCE_REQUESTS] > 0 || s->charges[RESOURCE_PINS] > 0) {
         return 0; /* it was admitted before it was deferred */
     }
+    TRY(check_leftovers(c, op, why, why_size));
     if (channel->is_pin) {
         TRY(check(c, RESOURCE_PINS, 1, why, why_size));
         account_charge(&c->account, RESOURCE_PINS, &s->charges[RESOURCE_PINS], 1);

@@ -28,10 +28,19 @@ void clients_flow(struct channel *channel) {
     }
 }
 
+size_t clients_leftover_bytes(const struct clients *c) {
+    return *groups_leftover_bytes(c->node->groups);
+}
+
+/* A transaction that has taken turns is charged in full at its end, even beyond the limit. */
+static size_t excess_body_bytes(const struct clients *c) {
+    return saturating_sub(c->usage.used[RESOURCE_BODY_BYTES] + clients_leftover_bytes(c), SERVICE_BODY_BYTES_MAX);
+}
+
 void clients_serve(struct clients *c) {
     struct intake_source *source;
     if (c->node->files) {
-        c->intake.passed_on = files_storing(c->node->files);
+        c->intake.passed_on = files_storing(c->node->files) + excess_body_bytes(c);
     } else {
         c->intake.passed_on = 0;
     }

@@ -26,5 +26,6 @@ void clients_received(struct channel *channel, size_t held); /* it has sent data
 void clients_pause(struct channel *channel, bool is_paused); /* its operation stops or resumes accepting data */
 void clients_flow(struct channel *channel);                  /* updates the channel's read limit */
 void clients_serve(struct clients *c);                       /* gives turns to waiting channels if there is space */
+size_t clients_leftover_bytes(const struct clients *c);      /* see node/base/leftover.h */
 
 #endif

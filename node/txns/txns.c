@@ -51,6 +51,7 @@ struct transaction {
     uint32_t which;
     txns_cb *done; /* NULL once it has been called or cancelled. */
     void *ctx;
+    struct leftover leftover;
     struct command_result *results; /* for `done`; allocated first, so that reporting cannot fail */
     uint32_t count;
     struct transaction_part parts[];
@@ -68,6 +69,7 @@ static bool is_overdue(const struct transaction *tx) {
 }
 
 static void transaction_free(struct transaction *tx) {
+    leftover_end(&tx->leftover);
     TAILQ_REMOVE(&tx->txns->transactions, tx, link);
     timer_stop(tx->txns->params.timers, &tx->timer);
     for (uint32_t i = 0; i < tx->count; i++) {
@@ -554,11 +556,20 @@ int txns_commit(struct txns *txns, const struct command *commands, uint32_t coun
     return 0;
 }
 
+static size_t size_of_parts(const struct transaction *tx) {
+    size_t size = 0;
+    for (uint32_t i = 0; i < tx->count; i++) {
+        size += sizeof(tx->parts[i]) + tx->parts[i].command.size;
+    }
+    return size;
+}
+
 void txns_cancel_callbacks(struct txns *txns, const void *ctx) {
     struct transaction *tx;
     TAILQ_FOREACH(tx, &txns->transactions, link) {
         if (tx->ctx == ctx) {
             tx->done = NULL;
+            leftover_begin(&tx->leftover, groups_leftover_bytes(txns->params.groups), size_of_parts(tx));
         }
     }
 }

@@ -663,6 +663,9 @@
     X(retry_overtakes, "retry-overtakes", "I5, I6, a put whose node learns the result only after the client's retry")  \
     X(short_sessions, "short-sessions", "I13, the results of sessions that have ended are dropped after a day")        \
     X(watch_beside_gets, "watch-beside-gets", "a watch reports its progress although gets fill its connection")        \
+    X(impatient, "impatient", "I13, requests of every kind count until they end, also without their clients")          \
+    X(waiting_transactions, "waiting-transactions", "I13, the node stops reading while too many transactions wait")    \
+    X(retried_proposals, "retried-proposals", "I13, retries do not fill the log of a leader whose disk hangs")         \
     X(greedy, "greedy", "I13, I14, connections that open all they can and read nothing, beside one that works")        \
     X(idle_burst, "idle-burst", "I14, idle clients that take every connection slot just before a put")                 \
     X(deaf, "deaf", "I13, clients request a file and never read it, beside one that does")                             \

@@ -2,12 +2,14 @@
 
 import collections
 import concurrent.futures
+import contextlib
 import errno
 import io
 import os
 import resource
 import socket
 import sys
+import time
 from pathlib import Path
 
 import cbor2
@@ -18,6 +20,7 @@ from waiting import wait_for
 PUT, DATA, END, GET, HEAD, LS, LIST, STAT, STAT_REPLY, STATUS, STATUS_REPLY, RESULT = 0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 14
 TRANSACT, SPACE_REPLY, KEYS, WATCH, CHANGES = 29, 30, 31, 32, 33
 MULTIPLEX, OPEN, SELECT, CANCEL, CREDIT, PING, PONG = range(46, 53)
+COMMIT, FS_CHANGE, FS_SETXATTR = 39, 102, 40
 SHARED_DATA, FREE_SLOTS = 111, 112
 NOT_FOUND, BUSY, TIMEOUT, VERSION = -4, -10, -12, -23
 INITIAL_CREDIT, MIB, UNKNOWN = 40 * 1024, 1024 * 1024, 2**64 - 1
@@ -312,6 +315,54 @@ def check_cancelled_transactions():
         if request % 100 == 0:
             c.ping()
     assert any(responses and responses[0][:2] == [RESULT, BUSY] for responses in c.responses.values())
+
+
+def impatient_request(kind, number):
+    """Returns a request and its body, which is None if it has none."""
+    steps = [[1, 0, 0, 0, key, "", bytes(30_000), 0, 0, 0, 0] for key in "abcd"]
+    if kind == "put":
+        return put(f"impatient/{number}"), os.urandom(32_000)
+    if kind == "chunk":
+        return put(f"impatient/{number}"), os.urandom(36_000)
+    if kind == "space":
+        return [TRANSACT, f"impatient-{number}", 0], cbor2.dumps(steps)
+    if kind == "commit":
+        return [COMMIT], cbor2.dumps([[2, f"impatient/{number}-{i}", 0, NO_VERSION, bytes(30_000)] for i in range(4)])
+    if kind == "fs":
+        request = [FS_SETXATTR, 0, 0, 0, 0, 1, 0, b"user.a", b"", 0, 0, 0, [0], [0], b""]
+        return [FS_CHANGE, "tree", *request], bytes(38_000)
+    return get(f"impatient/{number}"), None
+
+
+def check_impatient():
+    """500 clients give up after a second, and retry. IMPATIENT lists the kinds of their requests."""
+    kinds = os.environ.get("IMPATIENT", "put chunk space commit fs get").split()
+    end = time.monotonic() + float(os.environ.get("IMPATIENT_SECONDS", 15))
+
+    def work(number):
+        abandoned = 0
+        while (began := time.monotonic()) < end:
+            message, body = impatient_request(kinds[number % len(kinds)], number)
+            with contextlib.closing(Connection()) as c:
+                c.socket.settimeout(1)
+                try:
+                    if body is None:
+                        c.next(c.open(message))
+                    else:
+                        c.upload(message, body)
+                except TimeoutError:
+                    abandoned += 1
+            time.sleep(max(0, began + 1 - time.monotonic()))
+        return abandoned
+
+    highest = 0
+    with concurrent.futures.ThreadPoolExecutor(500) as pool:
+        clients = [pool.submit(work, number) for number in range(500)]
+        while concurrent.futures.wait(clients, timeout=0.1).not_done:
+            highest = max(highest, node_memory_mb() * 1e6 / MIB)
+    abandoned = sum(client.result() for client in clients)
+    print(f"highest private memory after {abandoned} abandoned requests: {highest:.0f} MiB")
+    assert abandoned > 0 and highest < 200, f"highest: {highest:.0f} MiB"
 
 
 def check_crowd():

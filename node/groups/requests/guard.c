@@ -50,6 +50,7 @@ void guard_begin(struct replica *r, struct peers_call *call, const struct group_
     }
     buf_append(&read->query, req->guard, req->guard_size);
     buf_append(&read->guarded.command, req->bytes, req->size);
+    r->groups->log.proposed_bytes += read->guarded.command.size;
     read->guarded.again = req->again;
     read->guarded.term = raft_hard(r->raft).term;
     read->replica = r->id;

@@ -6,6 +6,7 @@
 #include "node/groups/requests/read_internal.h"
 
 #define QUERY_RESPONSE_MAX PEER_BODY_MAX
+#define SMALL_PROPOSAL_BYTES 1024 /* PEERS_CALLS_MAX limits the sum of these, so locks and removals continue. */
 
 /* Refuses a request to a leader whose state is corrupt. Normally another replica will lead soon. If none is intact, the
  * response is ERR_DAMAGED for a state that is entirely lost, and ERR_BUSY for one that is about to return to
@@ -49,6 +50,11 @@ static void refuse(struct groups *g, struct peers_call *call, int status, uint32
     groups_reply_route(g, call, status, group);
 }
 
+/* An entry stays in the log after its sender has given up, and each retry adds another. */
+static bool has_too_many_proposals(const struct groups *g, size_t size) {
+    return size > SMALL_PROPOSAL_BYTES && g->log.proposed_bytes + size > GROUPS_PROPOSED_BYTES_MAX;
+}
+
 void serve_propose(struct groups *g, struct peers_call *call, const struct group_request *req) {
     struct replica *r = find_leader_or_reply(g, call, req->group);
     if (!r) {
@@ -57,6 +63,10 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     const unsigned traits = command_traits(req->bytes, req->size);
     if (req->size == 0 || (traits & COMMAND_OFFLINE)) {
         refuse(g, call, ERR_INVALID, r->group); /* In the log, an empty command would be a comparison entry. */
+        return;
+    }
+    if (has_too_many_proposals(g, req->size)) {
+        refuse(g, call, ERR_BUSY, r->group);
         return;
     }
     if (req->guard_size > 0) {
@@ -123,6 +133,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     early_proposed(r, pending, req, at);
     CHECK(TAILQ_EMPTY(&r->pending) || TAILQ_LAST(&r->pending, pending_list)->index < pending->index);
     TAILQ_INSERT_TAIL(&r->pending, pending, link);
+    g->log.proposed_bytes += pending->size;
     pending = NULL;
     if (TAILQ_LAST(&r->pending, pending_list)->index <= r->commit) {
         pending_response_known(r); /* A sole voter has committed it in the same step. */

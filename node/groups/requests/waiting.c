@@ -10,6 +10,8 @@
 void pending_free(struct replica *r, struct pending *pending) {
     if (pending->index > 0) {
         TAILQ_REMOVE(&r->pending, pending, link);
+        CHECK(r->groups->log.proposed_bytes >= pending->size);
+        r->groups->log.proposed_bytes -= pending->size;
     }
     if (pending->early == EARLY_SENT) {
         CHECK(r->groups->early.bytes >= pending->size);
@@ -93,6 +95,8 @@ void pending_fail(struct replica *r, int status) {
 /* ---- queries ----------------------------------------------------------------------------------------------------- */
 
 void read_free(struct read *read) {
+    CHECK(read->groups->log.proposed_bytes >= read->guarded.command.size);
+    read->groups->log.proposed_bytes -= read->guarded.command.size;
     buf_release(&read->query);
     buf_release(&read->response);
     buf_release(&read->inodes);
