@@ -1,6 +1,6 @@
 #!/bin/sh
 # Each sync of one node of five takes 3 s, and another dies amid transactions. Their keys are released, and each is
-# applied wholly or not at all. The time is only printed. REPLICAS sets another replica count.
+# applied wholly or not at all. The time is only printed. With REPLICAS=3, some quorums need the slow disk.
 . "$(dirname "$0")/lib.sh"
 . "$e2e/stalled_lib.sh"
 . "$e2e/slow_syncs_lib.sh"
@@ -19,7 +19,7 @@ is_known_as_slow() {
     status_has 1 '^ok.* slow disk' && [ "$(led_by 2)" -eq 0 ]
 }
 
-slow_swarm 5 --arcs 16 --replicas "${REPLICAS:-3}"
+slow_swarm 5 --arcs 16 --replicas "${REPLICAS:-5}"
 slow_syncs "$work/2" 3000
 wait_for 90 "a slow node without leaderships" is_known_as_slow
 for from in $(seq 1 2 "$SPACES"); do
