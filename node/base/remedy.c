@@ -21,6 +21,11 @@
 #define RAISE_LIMIT "raise any limit with 'shoal set NODE capacity=SIZE'"
 #define SEE_OLD_COPY "(rescue-rollback.md, \"A node on an old copy\")"
 #define SEE_RETURN "(rescue-return.md, \"When a lost node returns\")"
+#define SEE_TWO_HISTORIES "(rescue-rollback.md, \"Two histories\")"
+#define RECLAIM_SIDE \
+    "run 'shoal reclaim --yes --undecided {DIR|DIR...}' with {its data directory|their data directories}"
+#define JOIN_SIDE \
+    "join {that machine|those machines} again with {an empty directory|empty directories} " SEE_TWO_HISTORIES
 #define IF_LOST_RESCUE MOVE_DISKS "{rescue}"
 
 static const char *const templates[REMEDY_KINDS] = {
@@ -75,6 +80,9 @@ static const char *const templates[REMEDY_KINDS] = {
         "start {nodes}; or run 'shoal vouch' on {others}, but only if the node last served from this directory, or "
         "this is a copy of that one made afterwards, and no other will ever run. A start that the swarm rejected does "
         "not count",
+    [REMEDY_START_OR_CONTINUE] =
+        "start {nodes}, or run 'shoal vouch' on {others} to continue without {it|them}. If {others} was restored from "
+        "a snapshot or a backup, prefer the start: the swarm would otherwise lack all later changes",
     [REMEDY_START_OR_FIND_ORIGINAL] =
         "start {nodes}, or look for the original directory of {others}, such as on a dead machine's disk: stop and "
         "keep the copy, and start the original " SEE_OLD_COPY ". Only if both are impossible, {rescue}",
@@ -108,6 +116,11 @@ static const char *const templates[REMEDY_KINDS] = {
         "; or run 'shoal yield --cancel' on {nodes}",
     [REMEDY_MERGE_AND_REPLACE] =
         "merge the files of {nodes} into this side, and join {that machine|those machines} again " SEE_RETURN,
+    [REMEDY_RECLAIM_SIDE] = "stop {nodes}, and 'shoal remove' {it|them}. Then " RECLAIM_SIDE ", and " JOIN_SIDE,
+    [REMEDY_ABANDON_SIDE] =
+        "stop {nodes}, and start all other nodes. Run 'shoal abandon'. Then " RECLAIM_SIDE ", and " JOIN_SIDE,
+    [REMEDY_STOP_THIS_SIDE] = "stop {nodes}, and follow 'shoal status' on {others}, where you " RECLAIM_SIDE
+                              ". Only if the other side is lost, run 'shoal abandon' here " SEE_TWO_HISTORIES,
     [REMEDY_REVIEW_LOSS] = "see 'shoal lost --record', bring back what old disks, backups and mirrors have, and then "
                            "run 'shoal lost --accept'",
     [REMEDY_CONFIRM_AND_JOIN] = "if 'shoal status --all' on {nodes} confirms that, stop this node, keep its directory, "

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/base/container.h"
+#include "node/groups/recovery/passive.h"
 #include "node/groups/health/coded.h"
 #include "node/groups/internal.h"
 

@@ -511,9 +511,10 @@ struct groups {
 
     /* passive.c */
     struct {
-        bool all;  /* All replicas are passive, regardless of confirmations. */
-        bool copy; /* See groups_begin_copy. */
-        struct timer grace, sole_voter_wait;
+        bool all; /* All replicas are passive, regardless of confirmations, for one of the next two causes. */
+        bool is_doubted, stands_still;
+        bool copy, is_vouched;
+        struct timer grace, sole_voter_wait, witness_wait;
     } passive;
 
     /* heir.c */
@@ -702,6 +703,7 @@ struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]);
 /* passive.c: passive replicas */
 void passive_review(struct groups *g);
 bool replica_is_sole_voter(const struct replica *r); /* Whether its group has no other voter. */
+void passive_note_data(struct replica *r);           /* Call before a leader proposes a command that stores data. */
 void passive_start(struct groups *g);
 void passive_stop(struct groups *g);
 

@@ -4,6 +4,7 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 #include "node/groups/requests/read_internal.h"
+#include "node/peers/histories.h"
 #include "crypto/minmax.h"
 
 static void replica_fire(struct timer *timer) {
@@ -257,6 +258,9 @@ int replica_step(struct replica *r, struct raft_event *event) {
     }
     if (r->activity == REPLICA_PASSIVE && !raft_event_is_report(event->kind)) {
         return ERR_BUSY;
+    }
+    if (r->activity != REPLICA_PASSIVE) {
+        peers_note_acting(g->params.peers, false); /* A new replica is active from its creation. */
     }
 
     /* Read the clock afresh. The process may have been paused, and leases and vote timeouts must not use a stale

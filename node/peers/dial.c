@@ -2,6 +2,7 @@
 #include "crypto/minmax.h"
 #include "node/base/backoff.h"
 #include "node/base/container.h"
+#include "node/peers/histories.h"
 #include "node/peers/internal.h"
 
 void dial_later(struct peer *peer, enum lane lane) {
@@ -31,8 +32,17 @@ static bool needs_slot(const struct peer *peer, enum lane lane) {
     return lane == LANE_CONTROL && !peer->alive && !peer->in[LANE_CONTROL];
 }
 
+/* A session with a node of another history ends at its first frame. Requests and that node's own dials must not repeat
+ * the handshake faster than the backoff does (I14). */
+static bool is_futile(const struct peer *peer, enum lane lane) {
+    if (peers_other_history(peer->peers, peer->node) == 0) {
+        return false;
+    }
+    return lane == LANE_BULK || peer->redial[lane].timer.slot != 0;
+}
+
 void dial(struct peer *peer, enum lane lane) {
-    if (peer->gone || peer->out[lane]) {
+    if (peer->gone || peer->out[lane] || is_futile(peer, lane)) {
         return;
     }
     if (!needs_slot(peer, lane) || overload_admits(peer, overload_handshakes(peer->peers))) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/base/remedy.h"
+#include "node/groups/recovery/passive.h"
 #include "node/runtime/internal.h"
 #include "node/store/repair/store_report.h"
 #include "node/swarm/table/stored.h"

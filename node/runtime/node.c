@@ -215,6 +215,11 @@ static void on_peer_restarted(void *ctx, uint32_t node, const struct incarnation
     roster_peer_restarted(n->roster);
 }
 
+static void on_histories_changed(void *ctx, uint32_t new_rival) {
+    struct node *n = ctx;
+    roster_histories_changed(n->roster, new_rival);
+}
+
 static void on_peer_located(void *ctx, uint32_t node) {
     struct node *n = ctx;
     (void)node;
@@ -512,6 +517,7 @@ static int make_peers(struct node *n) {
                                             .noted = on_incarnation_confirmed,
                                             .doubted = on_incarnation_refused,
                                             .restarted = on_peer_restarted,
+                                            .histories_changed = on_histories_changed,
                                             .located = on_peer_located,
                                             .removal_notice = on_removal_notice,
                                             .rival_met = on_rival_met,

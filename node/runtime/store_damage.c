@@ -4,6 +4,7 @@
  */
 #include "node/base/container.h"
 #include "node/base/remedy.h"
+#include "node/groups/recovery/passive.h"
 #include "node/groups/storage/stopped.h"
 #include "node/runtime/internal.h"
 #include "node/store/repair/store_report.h"

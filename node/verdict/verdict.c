@@ -215,6 +215,33 @@ static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, st
     return true;
 }
 
+static bool explain_unwitnessed(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    const struct node_list waiting = nodes_with(s, FACT_UNWITNESSED);
+    const struct node_list down = list_members(s, is_unreachable);
+    if (waiting.count == 0 || down.count == 0) {
+        return false;
+    }
+    phrase_add(out->problem, "%s", lead);
+    phrase_nodes(out->problem, waiting);
+    phrase_add(out->problem, " has restarted, and a node that was out cannot confirm that it has all its writes");
+    out->advice = (struct remedy){.kind = REMEDY_START_OR_CONTINUE, .nodes = down, .others = waiting};
+    return true;
+}
+
+static bool explain_retired(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    const struct node_list retired = nodes_with(s, FACT_RETIRED);
+    if (retired.count == 0 || count_members(s, is_absent) == 0) {
+        return false;
+    }
+    phrase_add(out->problem, "%s", lead);
+    phrase_nodes(out->problem, retired);
+    phrase_plural(out->problem, retired.count, " was rolled back or lost writes, and ",
+                  " were rolled back or lost writes, and ");
+    add_unreachable(s, is_absent, out);
+    out->advice = (struct remedy){.kind = REMEDY_START_QUORUM, .nodes = list_members(s, is_absent)};
+    return true;
+}
+
 /* A node that is down goes first. The stalled one has a reason of its own. */
 static bool explain_stalled(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
     const bool is_own = facts_find(s->facts, FACT_STALLED, s->status->u.status_reply.self) != NULL;
@@ -225,7 +252,8 @@ static bool explain_stalled(const struct swarm_seen *s, const char *lead, struct
 }
 
 static bool explain_outage(const struct swarm_seen *s, struct verdict_reason *out) {
-    static explain_cause *const causes[] = {explain_lost_writes, explain_no_relay, explain_unconfirmed, explain_stalled,
+    static explain_cause *const causes[] = {explain_lost_writes, explain_no_relay, explain_unconfirmed,
+                                            explain_unwitnessed, explain_retired,  explain_stalled,
                                             explain_no_contact};
     for (size_t i = 0; i < COUNT_OF(causes); i++) {
         if (causes[i](s, ", because ", out)) {
@@ -248,7 +276,7 @@ static bool reason_unconfirmed(const struct swarm_seen *s, struct verdict_reason
     if (is_unavailable(s)) {
         return false;
     }
-    return explain_unconfirmed(s, "", out);
+    return explain_unconfirmed(s, "", out) || explain_unwitnessed(s, "", out);
 }
 
 /* Returns the reachable member with this address, or 0. */
@@ -383,6 +411,14 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
 
 static bool lacks_quorum(const struct swarm_seen *s) {
     return is_unavailable(s) || facts_find(s->facts, FACT_NO_ROOT_QUORUM, 0);
+}
+
+static bool reason_blocked_sides(const struct swarm_seen *s, struct verdict_reason *out) {
+    return (lacks_quorum(s) || verdict_side_ends(s)) && verdict_explain_sides(s, REMEDY_ABANDON_SIDE, out);
+}
+
+static bool reason_sides(const struct swarm_seen *s, struct verdict_reason *out) {
+    return verdict_explain_sides(s, REMEDY_RECLAIM_SIDE, out);
 }
 
 static bool reason_rescue(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -811,7 +847,9 @@ static const struct verdict_row {
 } rows[] = {
     {.name = "suspended", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_suspended, .is_exclusive = true},
     {.name = "removed", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_removed, .is_exclusive = true},
+    {.name = "rollback", .state = VERDICT_UNAVAILABLE, .describe = reason_blocked_sides, .is_exclusive = true},
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .describe = reason_leaderless},
+    {.name = "rollback", .state = VERDICT_DEGRADED, .describe = reason_sides, .is_exclusive = true},
     {.name = "fork", .state = VERDICT_DEGRADED, .describe = verdict_reason_fork},
     {.name = "rescue", .state = VERDICT_DEGRADED, .describe = reason_rescue, .remedy = REMEDY_AWAIT_RESCUE},
     {.name = "unreadable",

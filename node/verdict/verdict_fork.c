@@ -1,5 +1,7 @@
 #include "node/verdict/verdict_fork_internal.h"
 
+#include <inttypes.h>
+
 #include "node/wire/fork.h"
 
 static const struct fact *find_about(const struct swarm_seen *s, enum fact_kind kind, uint64_t value, uint64_t other) {
@@ -89,6 +91,50 @@ bool verdict_reason_yielded(const struct swarm_seen *s, struct verdict_reason *o
     return describe(list_others(s, FACT_RIVAL, RIVAL_YIELDED), "another history, which has yielded to this one",
                     REMEDY_MERGE_AND_REPLACE, out);
 }
+
+/* ---- the two sides of a rollback ---- */
+
+static const struct fact *find_forked_arcs(const struct swarm_seen *s) {
+    const struct fact *own = facts_find(s->facts, FACT_FORKED_ARCS, s->status->u.status_reply.self);
+    return own ? own : facts_find(s->facts, FACT_FORKED_ARCS, 0);
+}
+
+static struct node_list list_other_side(const struct swarm_seen *s, uint64_t rolled_back) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        if (find_about(s, FACT_OTHER_HISTORY, rolled_back, s->members[i].node)) {
+            node_list_append(&list, s->members[i].node);
+        }
+    }
+    return list;
+}
+
+static bool is_reachable(const struct client_member *member) {
+    return member->alive;
+}
+
+bool verdict_side_ends(const struct swarm_seen *s) {
+    const struct fact *arcs = find_forked_arcs(s);
+    return arcs && arcs->other != 0;
+}
+
+bool verdict_explain_sides(const struct swarm_seen *s, enum remedy_kind remedy, struct verdict_reason *out) {
+    const struct fact *arcs = find_forked_arcs(s), *rival = facts_find(s->facts, FACT_OTHER_HISTORY, 0);
+    if (!arcs || !rival) {
+        return false;
+    }
+    out->advice = (struct remedy){.kind = remedy, .nodes = list_other_side(s, rival->value)};
+    if (verdict_side_ends(s)) {
+        out->advice = (struct remedy){
+            .kind = REMEDY_STOP_THIS_SIDE, .nodes = list_members(s, is_reachable), .others = out->advice.nodes};
+    }
+    phrase_add(out->problem, "node %" PRIu64 " was rolled back, so the swarm has two histories: ", rival->value);
+    phrase_nodes(out->problem, out->advice.nodes);
+    phrase_add(out->problem, " may have the only copy of changes in %s", arcs->text);
+    return true;
+}
+
+/* ---- the record of loss ---- */
 
 bool verdict_reason_loss(const struct swarm_seen *s, struct verdict_reason *out) {
     static const char *const causes[LOSS_CAUSES] = {[LOSS_BY_ABANDON] = "a rescue",

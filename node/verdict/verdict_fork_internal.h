@@ -10,4 +10,8 @@ bool verdict_reason_fork(const struct swarm_seen *s, struct verdict_reason *out)
 bool verdict_reason_yielded(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_loss(const struct swarm_seen *s, struct verdict_reason *out);
 
+/* The nodes of a rollback's two histories keep apart. `remedy` applies if this side is the one to continue. */
+bool verdict_explain_sides(const struct swarm_seen *s, enum remedy_kind remedy, struct verdict_reason *out);
+bool verdict_side_ends(const struct swarm_seen *s); /* Whether it is the other one. */
+
 #endif

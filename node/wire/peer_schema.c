@@ -21,6 +21,15 @@ static const struct field mark_fields[] = {F_PART(struct incarnation_mark, life,
                                            F_UINT(struct incarnation_mark, record)};
 static const struct schema mark_schema = {SCHEMA(struct incarnation_mark, mark_fields)};
 
+static const struct field span_fields[] = {
+    F_NONZERO(struct incarnation_span, node), F_PART(struct incarnation_span, life, incarnation_schema),
+    F_UINT(struct incarnation_span, first), F_UINT(struct incarnation_span, last),
+    F_BOOL(struct incarnation_span, is_unwitnessed)};
+const struct schema incarnation_span_schema = {SCHEMA(struct incarnation_span, span_fields)};
+
+static const struct field spans_fields[] = {F_BYTES(struct peer_spans, list, size, PEER_SPANS_BYTES_MAX)};
+const struct schema peer_spans_schema = {SCHEMA(struct peer_spans, spans_fields)};
+
 static const struct field hello_fields[] = {
     F_RANGE(struct hello, role, 0, HELLO_TRIAL),
     F_RANGE(struct hello, lane, 0, LANES - 1),

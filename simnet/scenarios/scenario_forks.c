@@ -1,6 +1,8 @@
 /*
  * Scenarios about two histories (I23). All nodes but one are rolled back, and accept writes while that one is down.
  * Each side then has acknowledged files that the other lacks, so no node may delete anything by itself.
+ *
+ * These swarms have no spans (scenario_sides.c), as before an upgrade or after more restarts than a node remembers.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +18,7 @@
 #define CHUNKY 140000
 #define OUT_AFTER_MS 20000
 #define MEETING_MS (2 * OUT_AFTER_MS)
+#define WITHOUT_SPANS (feature_version(FEATURE_SPANS) - 1)
 
 static void put_files(struct sim_fixture *d, const char *history) {
     for (uint32_t i = 0; i < FILES; i++) {
@@ -30,6 +33,7 @@ static void put_files(struct sim_fixture *d, const char *history) {
 static struct sim_fixture *fork_histories(struct script *s, struct fixture_options options) {
     struct sim_copy *copies[NODES_MAX + 1] = {0};
     options.bits = 2;
+    options.protocol_cap = WITHOUT_SPANS;
     options.out_after_ms = OUT_AFTER_MS;
     struct sim_fixture *d = sim_fixture_new(s, &options);
     for (uint32_t node = 1; node <= options.nodes; node++) {
@@ -117,7 +121,8 @@ void scenario_fork_moved(struct script *s) {
 void scenario_fork_outgrown(struct script *s) {
     enum { OLD = 2, NODES = 5 };
     struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = NODES, .founders = 3, .bits = 2, .out_after_ms = OUT_AFTER_MS});
+        s, &(const struct fixture_options){
+               .nodes = NODES, .founders = 3, .bits = 2, .out_after_ms = OUT_AFTER_MS, .protocol_cap = WITHOUT_SPANS});
     struct sim_copy *copies[OLD + 1] = {0};
     for (uint32_t node = 1; node <= OLD; node++) {
         fixture_crash(d, node, SIM_CRASH_PROCESS);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "node/groups/recovery/passive.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/copies.h"

@@ -89,6 +89,7 @@ static struct peers_events complete(const struct peers_events *given, struct sta
     e.noted = e.noted ? e.noted : on_node;
     e.doubted = e.doubted ? e.doubted : on_doubted;
     e.restarted = e.restarted ? e.restarted : on_restarted;
+    e.histories_changed = e.histories_changed ? e.histories_changed : on_node;
     e.located = e.located ? e.located : on_node;
     e.removal_notice = e.removal_notice ? e.removal_notice : on_removal_notice;
     e.prove_table = e.prove_table ? e.prove_table : on_prove_table;

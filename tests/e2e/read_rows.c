@@ -486,6 +486,8 @@ static void check_local(struct txn *t, const char *store) {
     copy_opaque_row(t, copy, "priority");
     copy_opaque_row(t, copy, "journal loss");
     copy_opaque_row(t, copy, "fork");
+    copy_opaque_row(t, copy, "known spans");
+    copy_opaque_row(t, copy, "other history");
     printf("table local of %s: %s\n", store, same_table(t, copy, TABLE_LOCAL) ? "reproduced" : "DIFFERS");
 }
 

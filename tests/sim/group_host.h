@@ -10,6 +10,7 @@
 
 #include "crypto/errors.h"
 #include "node/groups/groups.h"
+#include "node/groups/recovery/passive.h"
 #include "node/groups/storage/journal.h"
 #include "node/groups/storage/rows.h"
 #include "node/store/store.h"
@@ -354,6 +355,7 @@ static inline void boot_peers(struct group_host *h) {
                                          .noted = on_noted,
                                          .doubted = on_doubted,
                                          .restarted = on_restarted,
+                                         .histories_changed = on_located,
                                          .located = on_located,
                                          .make_ping = on_make_ping,
                                          .ctx = h}};

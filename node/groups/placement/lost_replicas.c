@@ -314,3 +314,19 @@ uint32_t groups_retire(struct groups *g, uint32_t *ret_kept) {
     log_writer_flush(g);
     return retired;
 }
+
+/* Routes are not stored, so the placement stands in for one that is unknown since a restart. */
+static bool votes_by_route(const struct groups *g, uint32_t group) {
+    const struct route *route = groups_route(g, group);
+    return route->count > 0 ? route_has_node(route, g->self) : groups_places(g, group, g->self);
+}
+
+uint32_t groups_count_retired(const struct groups *g) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; g->running && i < g->count; i++) {
+        if (!g->replicas[i] && g->tombstones[i] != 0 && votes_by_route(g, i)) {
+            count++;
+        }
+    }
+    return count;
+}

@@ -8,14 +8,23 @@
  * gone, a majority of the placement's nodes must confirm instead. The member table may be old too, so this is rechecked
  * whenever the table changes.
  *
+ * A member that is out has missed this node's recent writes, so it confirms an old copy too. If only such members have
+ * confirmed, and the others could have committed entries with this node, the replica waits for one of those or for an
+ * operator. Any start beside a member that was merely down is marked instead (node/peers/HISTORIES.md).
+ *
  * A sole voter is a quorum by itself, but its group may have gained voters since an old copy was made. It therefore
  * waits for another member, though only for a few seconds: a server must start while all its part-time nodes are away.
  *
  * If the data directory is a copy, the original may still be running. A peer that has confirmed this incarnation
  * refuses the other one. The replica therefore waits until the remaining voters cannot form a quorum with the clone. A
  * sole voter waits until every member has confirmed. */
+#include "node/groups/recovery/passive.h"
+
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/peers/histories.h"
+
+#define WITNESS_REVIEW_MS 1000 /* A ping can show a newer member table, which starts no review. */
 
 static bool node_confirmed(const struct groups *g, uint32_t node) {
     return node == g->self || peers_confirmed(g->params.peers, node);
@@ -152,16 +161,46 @@ static bool sole_voter_may_be_active(const struct groups *g) {
     return confirmed > 1 && g->passive.grace.slot == 0;
 }
 
+/* Returns whether this node and the voters that have not confirmed it are a quorum. */
+static bool has_unconfirmed_quorum(const struct replica *r) {
+    struct view view = {.groups = r->groups, .config = raft_config(r->raft)};
+    return view.config->count > 0 && raft_config_quorum(view.config, may_serve_clone, &view);
+}
+
+/* Returns whether a member that was running beside this node has confirmed it. A peer with a newer table has outlasted
+ * the local one, whatever that says about it. */
+static bool has_witness(const struct groups *g) {
+    for (size_t i = 0; i < members_count(g->members); i++) {
+        const struct member *member = members_at(g->members, i);
+        const bool was_running = member->state == MEMBER_UP || member->state == MEMBER_DRAINING;
+        if (was_running && member->node != g->self && node_confirmed(g, member->node)) {
+            return true;
+        }
+    }
+    return peers_ahead(g->params.peers, members_epoch(g->members), GROUPS_LED_LIST_MS) > 0;
+}
+
+/* A node that is out itself has acknowledged nothing lately, so the operator never needs a second command for it. */
+static bool awaits_vouch(const struct replica *r) {
+    const struct groups *g = r->groups;
+    if (g->passive.is_vouched || !g->members || groups_member_state(g, g->self) == MEMBER_OUT) {
+        return false;
+    }
+    if (replica_is_sole_voter(r) || !has_unconfirmed_quorum(r)) {
+        return false;
+    }
+    return quorum_confirmed(g, raft_config(r->raft)) && !has_witness(g);
+}
+
 static bool may_be_active(const struct replica *r) {
     struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
-    struct view view = {.groups = g, .config = config};
     uint32_t confirmed, all;
     if (g->passive.all) {
         return false;
     }
     if (g->passive.copy) {
-        if (!replica_is_sole_voter(r) && config->count > 0 && !raft_config_quorum(config, may_serve_clone, &view)) {
+        if (!replica_is_sole_voter(r) && config->count > 0 && !has_unconfirmed_quorum(r)) {
             return true;
         }
         return no_clone_left(g);
@@ -192,6 +231,7 @@ static void become_passive(struct replica *r) {
 
 static void become_active(struct replica *r) {
     struct groups *g = r->groups;
+    peers_note_acting(g->params.peers, !replica_is_sole_voter(r) && has_unconfirmed_quorum(r));
     if (g->passive.copy || replica_is_sole_voter(r) || quorum_confirmed(g, raft_config(r->raft))) {
         replica_set_activity(r, REPLICA_ACTIVE);
     } else {
@@ -205,6 +245,27 @@ static void become_active(struct replica *r) {
     }
 }
 
+/* An old copy of a sole voter has a history of its own only once it accepts data. Until then it can be rebuilt. */
+void passive_note_data(struct replica *r) {
+    const struct groups *g = r->groups;
+    const bool may_have_grown = g->placement && placement_replicas(g->placement) > 1;
+    if (may_have_grown && r->group != GROUPS_ROOT && replica_is_sole_voter(r)) {
+        peers_note_acting(g->params.peers, true);
+    }
+}
+
+static void review_passive(struct replica *r) {
+    struct groups *g = r->groups;
+    if (!may_be_active(r)) {
+        return;
+    }
+    if (awaits_vouch(r)) {
+        timer_start(g->params.timers, &g->passive.witness_wait, clock_now_ms(g->params.clock) + WITNESS_REVIEW_MS);
+        return;
+    }
+    become_active(r);
+}
+
 /* Re-evaluates which replicas are passive, after a change in confirmations or membership. */
 void passive_review(struct groups *g) {
     for (uint32_t i = 0; g->running && !g->stopped && i < g->count; i++) {
@@ -213,9 +274,7 @@ void passive_review(struct groups *g) {
             continue;
         }
         if (r->activity == REPLICA_PASSIVE) {
-            if (may_be_active(r)) {
-                become_active(r);
-            }
+            review_passive(r);
         } else if (g->passive.all || (r->activity == REPLICA_ACTIVE_BY_TABLE && !may_be_active(r))) {
             become_passive(r);
         }
@@ -230,10 +289,15 @@ static void sole_voter_wait_fire(struct timer *timer) {
     passive_review(CONTAINER(timer, struct groups, passive.sole_voter_wait));
 }
 
+static void witness_wait_fire(struct timer *timer) {
+    passive_review(CONTAINER(timer, struct groups, passive.witness_wait));
+}
+
 void passive_start(struct groups *g) {
     const uint64_t now = clock_now_ms(g->params.clock);
     g->passive.grace.fire = grace_fire;
     g->passive.sole_voter_wait.fire = sole_voter_wait_fire;
+    g->passive.witness_wait.fire = witness_wait_fire;
     timer_start(g->params.timers, &g->passive.grace, now + GROUPS_GRACE_MS);
     timer_start(g->params.timers, &g->passive.sole_voter_wait, now + GROUPS_SOLE_VOTER_WAIT_MS);
     passive_review(g);
@@ -242,6 +306,7 @@ void passive_start(struct groups *g) {
 void passive_stop(struct groups *g) {
     timer_stop(g->params.timers, &g->passive.grace);
     timer_stop(g->params.timers, &g->passive.sole_voter_wait);
+    timer_stop(g->params.timers, &g->passive.witness_wait);
 }
 
 void groups_incarnation_confirmed(struct groups *g) {
@@ -263,8 +328,30 @@ void groups_confirmation_lost(struct groups *g) {
 }
 
 void groups_set_passive(struct groups *g, bool all_passive) {
-    g->passive.all = all_passive;
+    g->passive.is_doubted = all_passive;
+    g->passive.all = g->passive.is_doubted || g->passive.stands_still;
     passive_review(g);
+}
+
+void groups_stand_still(struct groups *g, bool stands_still) {
+    g->passive.stands_still = stands_still;
+    groups_set_passive(g, g->passive.is_doubted);
+}
+
+void groups_vouch(struct groups *g) {
+    g->passive.is_vouched = true;
+    passive_review(g);
+}
+
+uint32_t groups_count_unwitnessed(const struct groups *g) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; g->running && i < g->count; i++) {
+        const struct replica *r = g->replicas[i];
+        if (r && r->activity == REPLICA_PASSIVE && may_be_active(r) && awaits_vouch(r)) {
+            count++;
+        }
+    }
+    return count;
 }
 
 bool groups_lost_raft_state(const struct groups *g) {

@@ -98,6 +98,9 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
         return;
     }
 
+    if (traits & COMMAND_ADDS_BYTES) {
+        passive_note_data(r);
+    }
     admission_accepted(g, traits);
     dates_proposed(g, req->bytes, req->size);
     struct pending *pending = calloc(1, sizeof(*pending));

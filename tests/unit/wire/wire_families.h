@@ -312,6 +312,7 @@ static const struct wire_family peer_families[] = {
     {"backlog-piece", backlog_piece_pass},
     {"backlog-reply", backlog_reply_pass},
     {"usage", peer_usage_pass},
+    {"spans", peer_spans_pass},
     {"enrol-request", enrol_request_pass},
     {"enrol-response", enrol_response_pass},
     {"stance", stance_pass},
