@@ -13,6 +13,7 @@
 #include "node/wire/client.h"
 #include "simnet/absences/absences.h"
 #include "simnet/disasters/disaster.h"
+#include "simnet/disasters/rollbacks.h"
 #include "simnet/runner/minimize.h"
 #include "simnet/runner/options.h"
 #include "simnet/runner/pool.h"
@@ -30,6 +31,8 @@ struct job_options {
     size_t scenario_count;  /* 0 for seeded runs. */
     const char *pattern;    /* Selects histories of absences; or NULL. */
     struct absence_names *absences;
+    const char *rollback_pattern; /* Selects cases of rollbacks; or NULL. */
+    struct rollback_names *rollbacks;
     bool records;
     bool failed; /* Some run has failed. */
     bool metrics;
@@ -39,7 +42,8 @@ struct job_options {
 static void usage(FILE *out) {
     fputs("usage: shoal-simnet --seed N | --seeds A..B\n"
           "       shoal-simnet SCENARIO... | --scenarios | --list\n"
-          "       shoal-simnet --absences PATTERN [--record]\n" OPTIONS_HELP
+          "       shoal-simnet --absences PATTERN [--record]\n"
+          "       shoal-simnet --rollbacks PATTERN\n" OPTIONS_HELP
           "  --jobs N        Run N seeds at once, each in its own process (default 1).\n"
           "  --schedule      Print the faults and the clients' requests and responses, one per line.\n"
           "  --history       Print the requests and responses of space clients as JSON lines.\n"
@@ -55,6 +59,8 @@ static void usage(FILE *out) {
           "  --absences PATTERN\n"
           "                  Run the histories of absent hosts whose names match, such as 'one/*'.\n"
           "  --record        Print their rows for simnet/absences/baseline.txt instead.\n"
+          "  --rollbacks PATTERN\n"
+          "                  Run the cases of restarts and rollbacks whose names match, such as 'one/3:*'.\n"
           "  --limit N       Limit --shrink to N seconds of real time (default 600).\n",
           out);
     fputs("disasters:", out);
@@ -116,6 +122,9 @@ static bool report(struct job_options *o, const struct run_options *run, const s
     if (run->absence) {
         printf("absence=%s ", run->absence);
     }
+    if (run->rollback) {
+        printf("rollback=%s operator=%" PRIu32 " ", run->rollback, r->operator_steps);
+    }
     if (run->scenario) {
         printf("scenario=%s ", run->scenario);
     }
@@ -155,6 +164,8 @@ static void run_once(const struct run_options *options, struct run_result *resul
         scenario_play(options, result);
     } else if (options->absence) {
         absences_play(options, result);
+    } else if (options->rollback) {
+        rollbacks_play(options, result);
     } else if (options->disaster) {
         disaster_play(options, result);
     } else {
@@ -187,6 +198,9 @@ static bool run_one(struct job_options *o) {
 
 /* The scenarios or histories, each of which runs with every seed. */
 static size_t count_subjects(const struct job_options *o) {
+    if (o->rollbacks) {
+        return o->rollbacks->count;
+    }
     return o->absences ? o->absences->count : MAX(o->scenario_count, 1);
 }
 
@@ -200,6 +214,7 @@ static bool next_seed(void *ctx, size_t number, struct run_options *out) {
     out->seed = o->first + number % seeds;
     out->scenario = o->scenario_count > 0 ? o->scenarios[number / seeds] : NULL;
     out->absence = o->absences ? o->absences->names[number / seeds] : NULL;
+    out->rollback = o->rollbacks ? o->rollbacks->names[number / seeds] : NULL;
     return true;
 }
 
@@ -228,6 +243,17 @@ static bool run_absences(struct job_options *o) {
     }
     if (o->absences->count == 0) {
         fprintf(stderr, "shoal-simnet: no history matches '%s'; see simnet/absences/baseline.txt\n", o->pattern);
+        return false;
+    }
+    return run_range(o);
+}
+
+static bool run_rollbacks(struct job_options *o) {
+    o->rollbacks = calloc(1, sizeof(*o->rollbacks));
+    CHECK(o->rollbacks);
+    rollbacks_list(o->rollback_pattern, o->rollbacks);
+    if (o->rollbacks->count == 0) {
+        fprintf(stderr, "shoal-simnet: no case matches '%s'; see simnet/disasters/README.md\n", o->rollback_pattern);
         return false;
     }
     return run_range(o);
@@ -271,6 +297,9 @@ static bool take_option(int option, const char *text, struct job_options *o) {
     case 'B':
         o->pattern = text;
         return true;
+    case 'K':
+        o->rollback_pattern = text;
+        return true;
     case 'R':
         return (o->records = true);
     case 'H':
@@ -313,6 +342,7 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
         {"scenarios", no_argument, NULL, 'S'},
         {"disaster", required_argument, NULL, 'D'},
         {"absences", required_argument, NULL, 'B'},
+        {"rollbacks", required_argument, NULL, 'K'},
         {"record", no_argument, NULL, 'R'},
         {"list", no_argument, NULL, 'L'},
         {"limit", required_argument, NULL, 'i'},
@@ -339,7 +369,7 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
     if (o->records && !o->pattern) {
         return false;
     }
-    bool one = o->first == o->last && o->scenario_count == 0 && !o->run.disaster && !o->pattern;
+    bool one = o->first == o->last && o->scenario_count == 0 && !o->run.disaster && !o->pattern && !o->rollback_pattern;
     return optind == argc && o->first <= o->last && (one || !o->shrink);
 }
 
@@ -373,6 +403,9 @@ static bool play(struct job_options *o) {
     if (o->pattern) {
         return run_absences(o);
     }
+    if (o->rollback_pattern) {
+        return run_rollbacks(o);
+    }
     return o->first == o->last && o->scenario_count <= 1 ? run_one(o) : run_range(o);
 }
 
@@ -396,6 +429,7 @@ int main(int argc, char **argv) {
     }
     options_release(&o.run);
     free(o.absences);
+    free(o.rollbacks);
     free(o.scenarios);
     return rc;
 }

@@ -184,6 +184,14 @@ if(NOT SHOAL_SANITIZE)
     set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 1200 COST 100)
   endforeach()
 
+  # The cases of simnet/disasters/rollbacks.h, by the number of nodes.
+  foreach(part "2;*:??/*" "3;*:???/*" "4;*:????/*" "5;*:?????/*" "split;one/3:rdc[cC][cd]/wait")
+    list(GET part 0 name)
+    list(GET part 1 pattern)
+    add_test(NAME sim_rollbacks_${name} COMMAND $<TARGET_FILE:shoal-simnet> --rollbacks "${pattern}")
+    set_tests_properties(sim_rollbacks_${name} PROPERTIES LABELS "sim;slow" TIMEOUT 14400 COST 100)
+  endforeach()
+
   foreach(number RANGE 1 4)
     add_test(NAME sim_fresh_seed_${number} COMMAND sh ${tests}/sim/fresh_seed.sh $<TARGET_FILE:shoal-simnet> ${number})
     set_tests_properties(sim_fresh_seed_${number} PROPERTIES LABELS slow TIMEOUT 1200 COST 50)
@@ -345,7 +353,7 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
 endif()
 
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
-  foreach(model incarnations references witness coding read_leases held_responses rescue_quorum rescue_roll_call rescue_references rivals)
+  foreach(model incarnations references witness coding read_leases held_responses rescue_quorum rescue_roll_call rescue_references rivals histories)
     add_test(NAME model_${model} COMMAND sh ${tests}/models/check.sh ${model})
     set_tests_properties(model_${model} PROPERTIES LABELS slow TIMEOUT 600)
   endforeach()

@@ -13,6 +13,7 @@ struct combining {
     uint64_t events_left;
     uint64_t now_ms; /* in the world of the swarm */
     bool is_step_done;
+    bool names_only;
     struct combine_result result;
 };
 
@@ -54,10 +55,12 @@ static void step_done(void *ctx, int status) {
 
 /* Returns false if the step fails or uses up the events. */
 static bool run_step(struct combining *c) {
-    for (c->is_step_done = false; !c->is_step_done && c->events_left > 0; c->events_left--) {
+    for (; !c->is_step_done && c->events_left > 0; c->events_left--) {
         CHECK(sim_step(c->sim, SIM_FOREVER));
     }
-    return c->is_step_done && c->result.status == 0;
+    const bool is_done = c->is_step_done;
+    c->is_step_done = false; /* A step with nothing to copy ends within the call that begins it. */
+    return is_done && c->result.status == 0;
 }
 
 static bool run_steps(struct combining *c, struct combiner *combiner, const struct identity *identity) {
@@ -81,6 +84,7 @@ static bool attempt(struct combining *c, const struct identity *identity) {
     const uint32_t count = c->params->count;
     struct combine_params params = {
         .source_count = count,
+        .names_only = c->names_only,
         .left_behind = left_behind,
         .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = c}};
     struct combiner *combiner;
@@ -105,9 +109,10 @@ static bool attempt(struct combining *c, const struct identity *identity) {
     return is_complete;
 }
 
-/* `heir` receives the result; NULL for a dry run. */
-static struct combine_result combine(const struct combine_request *params, struct swarm_node *heir) {
-    struct combining c = {.params = params};
+/* `heir` receives the result; NULL for a dry run. With `ret_names`, the dry run copies only the names, to there. */
+static struct combine_result combine(const struct combine_request *params, struct swarm_node *heir,
+                                     struct sim_copy **ret_names) {
+    struct combining c = {.params = params, .names_only = ret_names != NULL};
     const struct sim_options options = {
         .seed = params->seed, .hosts = params->count + 1, .capacity_bytes = CAPACITY_BYTES};
     CHECK(params->count > 0 && params->count <= COMBINE_SOURCES_MAX);
@@ -129,12 +134,21 @@ static struct combine_result combine(const struct combine_request *params, struc
         sim_copy_free(combined);
         heir->key = PARTS_KEY_WHOLE;
     }
+    if (ret_names) {
+        *ret_names = sim_disk_copy(c.target);
+    }
     sim_free(c.sim);
     return c.result;
 }
 
 struct combine_result combine_preview(const struct combine_request *params) {
-    return combine(params, NULL);
+    return combine(params, NULL, NULL);
+}
+
+struct sim_copy *combine_replay(struct sim_copy *copy) {
+    struct sim_copy *names;
+    CHECK(combine(&(const struct combine_request){.copies = &copy, .count = 1, .seed = 1}, NULL, &names).status == 0);
+    return names;
 }
 
 /* The ledgers are reset, because the new groups share no history with the old. */
@@ -147,5 +161,5 @@ struct combine_result combine_into(struct swarm *w, const struct combine_request
     checker_init(w->raft_checker, w, w->bits);
     w->raft_checker->promoted = old.promoted;
     w->raft_checker->ctx = old.ctx;
-    return combine(params, swarm_node(w, 1));
+    return combine(params, swarm_node(w, 1), NULL);
 }

@@ -22,6 +22,8 @@ struct combine_result {
 
 /* The dry run. */
 struct combine_result combine_preview(const struct combine_request *params);
+/* Returns a copy whose state has the names of `copy` with its whole journal applied, as `shoal reclaim` reads them. */
+struct sim_copy *combine_replay(struct sim_copy *copy);
 /* Wipes all hosts, which must be down, and gives host 1 the combined directory. */
 struct combine_result combine_into(struct swarm *w, const struct combine_request *params);
 

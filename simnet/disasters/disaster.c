@@ -71,25 +71,28 @@ static void cap_protocol(struct disaster *d, uint32_t protocol) {
     }
 }
 
-static void create_hosts(struct disaster *d, const struct disaster_kind *kind) {
-    struct swarm_options options = {.seed = d->options->seed,
-                                    .bits = 3,
-                                    .replicas = 3,
-                                    .capacity = CAPACITY_BYTES,
-                                    .out_after_ms = prng_range(&d->prng, OUT_AFTER_MS_MIN, OUT_AFTER_MS_MAX),
-                                    .trace = d->options->trace,
-                                    .trace_ctx = d->options->trace_ctx};
-    kind->shape(&d->prng, &options);
+void disaster_create_hosts(struct disaster *d, struct swarm_options options) {
+    options.seed = d->options->seed;
+    options.capacity = options.capacity > 0 ? options.capacity : CAPACITY_BYTES;
+    options.trace = d->options->trace;
+    options.trace_ctx = d->options->trace_ctx;
     d->stage.founders = options.nodes;
     options.nodes += SPARE_HOSTS;
     swarm_init(&d->stage.swarm, &options);
-    if (kind->loses_quorums && prng_chance(&d->prng, OFFLINE_CHANCE)) {
-        cap_protocol(d, OFFLINE_PROTOCOL);
-    } else if (kind->is_also_unrecorded && options.seed % UNRECORDED_EVERY == 1) {
-        cap_protocol(d, UNRECORDED_PROTOCOL);
-    }
     history_init(&d->stage.history, d->stage.swarm.sim);
     workload_init(&d->stage.load, &d->stage.swarm, &d->stage.history);
+}
+
+static void create_hosts(struct disaster *d, const struct disaster_kind *kind) {
+    struct swarm_options options = {
+        .bits = 3, .replicas = 3, .out_after_ms = prng_range(&d->prng, OUT_AFTER_MS_MIN, OUT_AFTER_MS_MAX)};
+    kind->shape(&d->prng, &options);
+    disaster_create_hosts(d, options);
+    if (kind->loses_quorums && prng_chance(&d->prng, OFFLINE_CHANCE)) {
+        cap_protocol(d, OFFLINE_PROTOCOL);
+    } else if (kind->is_also_unrecorded && d->options->seed % UNRECORDED_EVERY == 1) {
+        cap_protocol(d, UNRECORDED_PROTOCOL);
+    }
 }
 
 static bool prepare(struct disaster *d) {
@@ -224,18 +227,20 @@ static bool run_phases(struct disaster *d, const struct disaster_kind *kind) {
     return good;
 }
 
-void disaster_play(const struct run_options *options, struct run_result *result) {
-    const struct disaster_kind *kind = find_kind(options->disaster);
+struct disaster *disaster_new(const struct run_options *options, struct run_result *result) {
     struct disaster *d = calloc(1, sizeof(*d));
-    CHECK(kind && d);
+    CHECK(d);
     *result = (struct run_result){0};
     d->options = options;
     d->stage.result = result;
     prng_init(&d->prng, options->seed, PRNG_SCENARIO, RUN_STREAM);
     prng_init(&d->bystanders, options->seed, PRNG_SCENARIO, BYSTANDER_STREAM);
-    create_hosts(d, kind);
+    return d;
+}
 
-    result->passed = kind->play ? kind->play(d) : run_phases(d, kind);
+void disaster_finish(struct disaster *d, bool passed) {
+    struct run_result *result = d->stage.result;
+    result->passed = passed;
     CHECK(result->passed == (result->reason[0] == '\0'));
     result->hash = sim_hash(d->stage.swarm.sim);
     result->events = sim_events_count(d->stage.swarm.sim);
@@ -249,4 +254,12 @@ void disaster_play(const struct run_options *options, struct run_result *result)
     }
     history_release(&d->stage.history);
     free(d);
+}
+
+void disaster_play(const struct run_options *options, struct run_result *result) {
+    const struct disaster_kind *kind = find_kind(options->disaster);
+    CHECK(kind);
+    struct disaster *d = disaster_new(options, result);
+    create_hosts(d, kind);
+    disaster_finish(d, kind->play ? kind->play(d) : run_phases(d, kind));
 }

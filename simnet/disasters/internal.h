@@ -59,14 +59,17 @@ struct disaster {
     struct user_result response;
     struct inventory_file files[INVENTORY_MAX];
     uint32_t file_count;
+    uint64_t file_bytes_max;                    /* 0: none */
     struct lost_cursor lost[2 * INVENTORY_MAX]; /* The chunks in the last listing. */
     uint32_t lost_count;
     uint64_t delivery_us; /* The operator has no new machines or disks before this time. */
-    bool has_forked;      /* The disks hold two histories, of which a rescue keeps one. */
-    bool has_lost_refs;   /* For good, and only the names on all disks together can restore them. */
-    bool has_consented;   /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
-    bool has_writers;     /* Clients put files while the operator works. */
-    bool lacks_record;    /* The protocol has no record of loss. */
+    bool has_spares_at_hand;
+    bool has_ended_side; /* The operator has stopped the nodes of another history, and has their directories. */
+    bool has_forked;     /* The disks hold two histories, of which a rescue keeps one. */
+    bool has_lost_refs;  /* For good, and only the names on all disks together can restore them. */
+    bool has_consented;  /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
+    bool has_writers;    /* Clients put files while the operator works. */
+    bool lacks_record;   /* The protocol has no record of loss. */
     bool has_accepted;
     struct old_disks old;
     struct copiers copiers;
@@ -121,14 +124,23 @@ void revival_keep_disk(struct disaster *d, uint32_t host); /* Call it before the
 bool revival_play(struct disaster *d);
 void revival_release(struct disaster *d);
 
-/* disaster.c: runs the sweep, the copies and the return of all old disks, and then accepts the loss. */
+/* disaster.c: sets up the hosts of a run, with some spare ones, and ends it. */
+struct disaster *disaster_new(const struct run_options *options, struct run_result *result);
+void disaster_create_hosts(struct disaster *d, struct swarm_options options);
+void disaster_finish(struct disaster *d, bool passed);
+/* Runs the sweep, the copies and the return of all old disks, and then accepts the loss. */
 bool disaster_conclude(struct disaster *d);
 
 /* old_disks.c */
-void old_disks_add(struct disaster *d, uint32_t host); /* Call it before the host is wiped. */
+void old_disks_add(struct disaster *d, uint32_t host);              /* Call it before the host is wiped. */
+void old_disks_add_with_journal(struct disaster *d, uint32_t host); /* The same, with the names that are only there. */
+void old_disks_read_all_names(const struct disaster *d, struct sim_copy *copy, uint64_t stored_ms[INVENTORY_MAX]);
 void old_disks_assess(struct disaster *d);
 /* So many more disks return, and the operator adds the missing files that those returned so far can complete. */
 bool old_disks_hand_back(struct disaster *d, uint32_t count);
+/* These two send the swarm what the stores, or all old disks, have of the chunks in the last listing. */
+bool old_disks_return_chunks(struct disaster *d, struct store *const *stores, uint32_t count);
+bool old_disks_repair(struct disaster *d);
 void old_disks_release(struct disaster *d);
 
 /* copiers.c */
@@ -192,5 +204,7 @@ enum remedy_kind console_remedy_in(const char *message);
 
 /* obedient.c: follows the advice until the verdict is ok */
 bool obedient_recover(struct disaster *d);
+/* Runs `shoal vouch` if the status of a running node advises it in place of a start. */
+bool obedient_vouch(struct disaster *d);
 
 #endif

@@ -40,6 +40,9 @@ static struct user_request add_file(struct disaster *d) {
     if (index % LARGE_EVERY == LARGE_EVERY - 1) {
         file->size += (1 + file->content % MORE_CHUNKS_MAX) * CHUNK_PLAIN_MAX;
     }
+    if (d->file_bytes_max > 0) {
+        file->size = MIN(file->size, d->file_bytes_max);
+    }
     snprintf(file->name, sizeof(file->name), "%s/file %" PRIu32, index % 2 == 0 ? INVENTORY_PLAIN : INVENTORY_CODED,
              index);
     return put_of(file);

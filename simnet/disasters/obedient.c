@@ -207,6 +207,52 @@ static enum action_outcome run_rescue(struct disaster *d, const struct remedy *r
     return combine_directories(d, remedy);
 }
 
+static enum action_outcome vouch(struct disaster *d, const struct remedy *remedy) {
+    const uint32_t host = copies_host(&d->stage.swarm, remedy->others.first[0]);
+    console_log(d, "operator: shoal vouch, on host %" PRIu32, host);
+    if (!console_call(d, host, &(const struct client_message){.kind = CLIENT_VOUCH}, NULL)) {
+        return ACTION_FAILED;
+    }
+    return taken_if(d->response.status == 0 ||
+                    stage_fail(&d->stage, "the advised vouch fails: %s", d->response.message));
+}
+
+/* Their machines become spares, and their directories old disks, which the run hands back later. */
+static enum action_outcome stop_side(struct disaster *d, const struct remedy *remedy) {
+    enum action_outcome outcome = ACTION_NONE;
+    CHECK(remedy->nodes.count <= PHRASE_NODES_MAX);
+    for (uint32_t i = 0; i < remedy->nodes.count; i++) {
+        const uint32_t host = copies_host(&d->stage.swarm, remedy->nodes.first[i]);
+        if (host == 0) {
+            continue;
+        }
+        console_log(d, "operator: stops host %" PRIu32 ", and keeps its directory", host);
+        if (sim_host_up(sim_host(d->stage.swarm.sim, host))) {
+            sim_host_crash(sim_host(d->stage.swarm.sim, host), SIM_CRASH_PROCESS);
+        }
+        old_disks_add_with_journal(d, host);
+        swarm_wipe_host(&d->stage.swarm, host);
+        d->has_consented = d->has_ended_side = true;
+        outcome = ACTION_TAKEN;
+    }
+    for (uint32_t i = 0; outcome == ACTION_TAKEN && i < d->file_count; i++) {
+        d->files[i].spans_loss = true;
+    }
+    return outcome;
+}
+
+static enum action_outcome reclaim_side(struct disaster *d, const struct remedy *remedy) {
+    (void)stop_side(d, remedy);
+    return remove_node(d, remedy);
+}
+
+static enum action_outcome abandon_side(struct disaster *d, const struct remedy *remedy) {
+    if (stop_side(d, remedy) == ACTION_TAKEN || start_stopped_nodes(d)) {
+        return ACTION_TAKEN;
+    }
+    return abandon_nodes(d, console_host(d));
+}
+
 static bool advises(const struct swarm_verdict *verdict, enum remedy_kind kind) {
     for (uint32_t i = 0; i < verdict->count; i++) {
         if (verdict->reasons[i].advice.kind == kind) {
@@ -300,6 +346,9 @@ static enum action_outcome remove_lost_files(struct disaster *d, const struct re
     if (d->lost_count == 0) {
         return ACTION_NONE;
     }
+    if (d->has_ended_side) {
+        return taken_if(old_disks_repair(d));
+    }
     return remove_reported_files(d);
 }
 
@@ -322,6 +371,7 @@ static const struct obedient_action {
     [REMEDY_START_OR_REPLACE_IN_ZONE] = {.starts_nodes = true, .act = replace_or_remove_node},
     [REMEDY_START_OR_REMOVE] = {.starts_nodes = true, .act = remove_node},
     [REMEDY_START_OR_REMOVE_WITNESS] = {.starts_nodes = true, .act = remove_node},
+    [REMEDY_START_OR_CONTINUE] = {.starts_nodes = true, .act = vouch},
     [REMEDY_START_OR_FIND_ORIGINAL] = {.starts_nodes = true, .act = run_rescue},
     [REMEDY_START_OR_RESCUE] = {.starts_nodes = true, .act = run_rescue},
     [REMEDY_RESTORE_QUORUM] = {.starts_nodes = true},
@@ -329,6 +379,9 @@ static const struct obedient_action {
     [REMEDY_RESCUE] = {.act = run_rescue},
     [REMEDY_COMBINE_NOW] = {.act = combine_directories},
     [REMEDY_MERGE_HISTORIES] = {.act = combine_directories},
+    [REMEDY_RECLAIM_SIDE] = {.act = reclaim_side},
+    [REMEDY_ABANDON_SIDE] = {.act = abandon_side},
+    [REMEDY_STOP_THIS_SIDE] = {.act = stop_side},
     [REMEDY_AWAIT_REPAIR] = {.act = repair_unless_chunks_are_lost},
     [REMEDY_REPLACE_UNREADABLE] = {.act = remove_lost_files},
     [REMEDY_REPLACE_LOST] = {.act = remove_lost_files},
@@ -358,9 +411,30 @@ static enum action_outcome follow_verdict(struct disaster *d, const struct swarm
         console_log(d, "%s: %s; %s", verdict_name(reason->state), reason->problem, reason->remedy);
     }
     for (uint32_t i = 0; i < verdict->count && outcome == ACTION_NONE; i++) {
-        outcome = follow(d, &verdict->reasons[(first + i) % verdict->count].advice);
+        const struct remedy *advice = &verdict->reasons[(first + i) % verdict->count].advice;
+        outcome = follow(d, advice);
+        d->stage.result->operator_steps += outcome == ACTION_TAKEN && actions[advice->kind].act != add_node;
     }
     return outcome;
+}
+
+bool obedient_vouch(struct disaster *d) {
+    struct swarm_verdict verdict;
+    const uint32_t host = console_host(d);
+    if (host == 0) {
+        return true;
+    }
+    if (!stage_verdict(&d->stage, host, &verdict)) {
+        return false;
+    }
+    for (const struct verdict_reason *reason = verdict.reasons; reason < verdict.reasons + verdict.count; reason++) {
+        if (reason->advice.kind == REMEDY_START_OR_CONTINUE) {
+            console_log(d, "%s: %s; %s", verdict_name(reason->state), reason->problem, reason->remedy);
+            d->stage.result->operator_steps++;
+            return vouch(d, &reason->advice) == ACTION_TAKEN;
+        }
+    }
+    return true;
 }
 
 /* The advice of a refused start is to retry it first. */
@@ -388,7 +462,7 @@ static bool run_bystanders(struct disaster *d) {
 bool obedient_recover(struct disaster *d) {
     struct swarm_verdict verdict = {0};
     d->stage.checking = RUN_HEALTH;
-    if (prng_chance(&d->prng, PRNG_MILLION / 2)) {
+    if (prng_chance(&d->prng, PRNG_MILLION / 2) && !d->has_spares_at_hand) {
         d->delivery_us = sim_now_us(d->stage.swarm.sim) + DELIVERY_US;
     }
     for (int round = 0; round < ROUNDS_MAX; round++) {

@@ -1,10 +1,14 @@
 /* Every disk that has left the swarm. The checker counts their content too, and they are handed back at random times.
  */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "crypto/errors.h"
+#include "node/chunks/held.h"
 #include "node/recovery/fate.h"
+#include "node/store/store.h"
+#include "simnet/disasters/combine.h"
 #include "simnet/disasters/internal.h"
 #include "simnet/swarm/holdings.h"
 
@@ -13,6 +17,18 @@ void old_disks_add(struct disaster *d, uint32_t host) {
     struct old_disk *disk = &d->old.disks[d->old.count++];
     disk->copy = sim_disk_copy(sim_host(d->stage.swarm.sim, host));
     inventory_read_names(d, sim_copy_store(disk->copy, DISK_META), disk->stored_ms);
+}
+
+void old_disks_read_all_names(const struct disaster *d, struct sim_copy *copy, uint64_t stored_ms[INVENTORY_MAX]) {
+    struct sim_copy *names = combine_replay(copy);
+    inventory_read_names(d, sim_copy_store(names, DISK_META), stored_ms);
+    sim_copy_free(names);
+}
+
+void old_disks_add_with_journal(struct disaster *d, uint32_t host) {
+    old_disks_add(d, host);
+    struct old_disk *disk = &d->old.disks[d->old.count - 1];
+    old_disks_read_all_names(d, disk->copy, disk->stored_ms);
 }
 
 void old_disks_release(struct disaster *d) {
@@ -41,6 +57,55 @@ void old_disks_assess(struct disaster *d) {
             d->files[i].is_on_old_disks = find_whole_file(d, i, d->old.count) != 0;
         }
     }
+}
+
+/* Appends the store's part of the chunk to `bytes`, and counts it in the request if it is a shard.
+ * Returns true if it is the whole chunk, which then replaces the shards. */
+static bool add_held(struct store *store, struct client_message *request, uint8_t *bytes, size_t *size) {
+    enum chunk_form form;
+    struct txn *txn;
+    size_t held_size;
+    CHECK(store_begin(store, false, &txn) == 0);
+    const int rc = held_read(txn, &request->u.chunk_return.chunk.digest, bytes + *size, &form, &held_size);
+    store_abort(txn);
+    if (rc != 0) {
+        return false;
+    }
+    if (form == CHUNK_SHARD) {
+        request->u.chunk_return.shards++;
+        *size += held_size;
+        return false;
+    }
+    memmove(bytes, bytes + *size, held_size);
+    request->u.chunk_return.shards = 0;
+    *size = held_size;
+    return true;
+}
+
+bool old_disks_return_chunks(struct disaster *d, struct store *const *stores, uint32_t count) {
+    uint8_t *bytes = malloc((size_t)count * CHUNK_STORED_MAX);
+    bool good = true;
+    CHECK(bytes);
+    for (uint32_t i = 0; good && i < d->lost_count; i++) {
+        struct client_message request = {.kind = CLIENT_CHUNK_RETURN, .u.chunk_return.chunk = d->lost[i]};
+        size_t size = 0;
+        bool is_whole = false;
+        for (uint32_t k = 0; k < count && !is_whole; k++) {
+            is_whole = add_held(stores[k], &request, bytes, &size);
+        }
+        good = size == 0 || console_call(d, console_host(d), &request, &(const struct space_bytes){bytes, size});
+    }
+    free(bytes);
+    return good;
+}
+
+bool old_disks_repair(struct disaster *d) {
+    struct store *stores[OLD_DISKS_MAX];
+    for (uint32_t i = 0; i < d->old.count; i++) {
+        stores[i] = sim_copy_store(d->old.disks[i].copy, DISK_CHUNKS);
+    }
+    console_log(d, "operator: shoal reclaim, for %" PRIu32 " chunks", d->lost_count);
+    return old_disks_return_chunks(d, stores, d->old.count);
 }
 
 static uint64_t position_of(const struct inventory_file *file) {

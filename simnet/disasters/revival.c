@@ -1,10 +1,7 @@
 /* A dead disk works again after a rescue in place. Its node is started by mistake, and its chunks are reclaimed. */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "crypto/check.h"
-#include "node/chunks/held.h"
-#include "node/store/store.h"
 #include "simnet/disasters/internal.h"
 #include "simnet/swarm/checker.h"
 
@@ -43,24 +40,6 @@ static bool run_old_node(struct disaster *d, struct swarm_node *n) {
     return good;
 }
 
-static bool reclaim_chunk(struct disaster *d, struct sim_host *host, const struct lost_cursor *chunk) {
-    struct client_message request = {.kind = CLIENT_CHUNK_RETURN, .u.chunk_return.chunk = *chunk};
-    uint8_t *bytes = malloc(CHUNK_STORED_MAX);
-    enum chunk_form form;
-    struct txn *txn;
-    size_t size;
-    bool good = true;
-    CHECK(bytes && store_begin(sim_host_store(host, DISK_CHUNKS), false, &txn) == 0);
-    const int rc = held_read(txn, &chunk->digest, bytes, &form, &size);
-    store_abort(txn);
-    if (rc == 0) {
-        request.u.chunk_return.shards = form == CHUNK_SHARD;
-        good = console_call(d, console_host(d), &request, &(const struct space_bytes){bytes, size});
-    }
-    free(bytes);
-    return good;
-}
-
 static bool reclaim_chunks(struct disaster *d, struct sim_host *host) {
     if (!console_list_lost(d)) {
         return false;
@@ -72,12 +51,8 @@ static bool reclaim_chunks(struct disaster *d, struct sim_host *host) {
         }
         file->is_reported = file->is_removed;
     }
-    for (uint32_t i = 0; i < d->lost_count; i++) {
-        if (!reclaim_chunk(d, host, &d->lost[i])) {
-            return false;
-        }
-    }
-    return console_wait(d, VERDICT_SECONDS);
+    return old_disks_return_chunks(d, (struct store *const[]){sim_host_store(host, DISK_CHUNKS)}, 1) &&
+           console_wait(d, VERDICT_SECONDS);
 }
 
 bool revival_play(struct disaster *d) {

@@ -48,6 +48,7 @@ struct run_options {
     const char *scenario; /* NULL for random faults and clients. */
     const char *disaster; /* Runs only this kind of disaster; or NULL. */
     const char *absence;  /* Runs only this history of simnet/absences; or NULL. */
+    const char *rollback; /* Runs only this case of simnet/disasters/rollbacks.h; or NULL. */
     uint64_t seed;
     uint32_t nodes;
     uint64_t faults_us; /* Duration of the phase with faults. */
@@ -73,6 +74,7 @@ struct run_result {
     uint64_t transactions, revisions, turns, trades; /* `turns`: lock grants; `trades`: cross-space transactions. */
     uint64_t passages, deliveries, registrations;    /* Of barriers, queues and the service registry. */
     uint32_t lost_files;                             /* Files that a fault has destroyed. */
+    uint32_t operator_steps;                         /* Taken on the advice of the status, apart from new nodes. */
     uint32_t compacted_files;                        /* Chunk files that were emptied and deleted. */
     uint32_t clock_boots;                            /* Boots of all nodes with a wrong clock. */
     uint64_t faults_from_us;                         /* Start of the phase with faults, or 0 if not reached. */

@@ -52,9 +52,13 @@ struct remedy fixture_advice(struct sim_fixture *d, const char *reason) {
 }
 
 struct fact fixture_fact(struct sim_fixture *d, enum fact_kind kind, uint32_t node) {
+    return fixture_fact_at(d, 1, kind, node);
+}
+
+struct fact fixture_fact_at(struct sim_fixture *d, uint32_t host, enum fact_kind kind, uint32_t node) {
     struct fact fact = {0};
     struct sim_driver *driver;
-    const struct client_status *status = read_status(d, 1, &driver);
+    const struct client_status *status = read_status(d, host, &driver);
     if (status && facts_find(&status->facts, kind, node)) {
         fact = *facts_find(&status->facts, kind, node);
     }

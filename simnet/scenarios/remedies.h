@@ -12,6 +12,7 @@ enum remedy_kind fixture_remedy_at(struct sim_fixture *d, uint32_t host, const c
 struct remedy fixture_advice(struct sim_fixture *d, const char *reason);
 /* Returns that fact from the status of node 1, or all zeros. */
 struct fact fixture_fact(struct sim_fixture *d, enum fact_kind kind, uint32_t node);
+struct fact fixture_fact_at(struct sim_fixture *d, uint32_t host, enum fact_kind kind, uint32_t node);
 /* Returns the time that this status shows until the next unreachable member is marked out, or CLIENT_NEVER. */
 uint64_t fixture_next_out_ms(struct sim_fixture *d);
 

@@ -408,6 +408,17 @@
     X(fork_half_down, "fork-half-down", "I23, one node of such a majority is down at the meeting")                     \
     X(fork_moved, "fork-moved", "I23, such a majority has moved the arcs of the absent node")                          \
     X(fork_outgrown, "fork-outgrown", "I23, the swarm no longer needs such a majority, and records its loss")          \
+    X(sides_met, "sides-met", "I23, one rolled-back node has served beside a node that was down")                      \
+    X(sides_hearsay, "sides-hearsay", "I23, the rolled-back node is down when the two histories meet")                 \
+    X(sides_restarts, "sides-restarts", "I23, it has restarted several times in each history")                         \
+    X(sides_bystanders, "sides-bystanders", "I23, two nodes that were down meet one history each")                     \
+    X(sides_outgrown, "sides-outgrown", "I23, old copies that the swarm no longer needs keep their own files")         \
+    X(sides_sole_voter, "sides-sole-voter", "I23, a sole voter has accepted files, after its group had grown")         \
+    X(sides_laptop, "sides-laptop", "I23, a rolled-back server meets its part-time node")                              \
+    X(old_copy_hearsay, "old-copy-hearsay", "I9, a node refuses an old copy on the report of another")                 \
+    X(old_copy_retired, "old-copy-retired", "status names a rolled-back node that waits for one that is down")         \
+    X(restart_beside_out, "restart-beside-out", "I9, a node that is out confirms a restart only after a vouch")        \
+    X(restart_beside_returned, "restart-beside-returned", "a restart needs no vouch once the out node has been back")  \
     X(fork_sole_voter, "fork-sole-voter", "a rolled-back server and its part-time node give the same advice")          \
     X(all_old_copies, "all-old-copies", "I9, all nodes are rolled back to copies taken at different times")            \
     X(clone_cut, "clone-cut", "I9, a clone and its original run on opposite sides of a partition")                     \

@@ -52,6 +52,7 @@ roll_back() {
     restart 2
     wait_for 60 "the old copy is retired" grep -q 'replicas of this node are retired' "$work/2.log"
     await_status 1 "the advice" '.verdict.state == "unavailable" and
+        (.verdict.reasons[0].what | test("node 2 was rolled back or lost writes, and node 3")) and
         (.verdict.reasons[0].remedy | test("^check that node 3 is running.*shoal abandon"))'
 }
 
