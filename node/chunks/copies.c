@@ -12,16 +12,6 @@ uint32_t chunks_group_of(const struct chunks *c, const struct digest *digest) {
     return groups_of(c->params.groups, ring_position(digest));
 }
 
-bool chunks_reach_route(const struct chunks *c, uint32_t group) {
-    const struct route *route = groups_route(c->params.groups, group);
-    for (uint32_t i = 0; i < route->count; i++) {
-        if (!peers_reaches(c->params.peers, route->nodes[i])) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void add_copy(struct copies *c, uint32_t node) {
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->all[i].node == node) {

@@ -89,13 +89,11 @@ struct chunks {
     struct scrub *scrub;
 };
 
-/* copies.c */
-bool chunks_reach_route(const struct chunks *c, uint32_t group); /* whether all its known voters are reachable */
-
 /* slow_disk.c */
 bool slow_disk_at(const struct chunks *c, uint32_t node);
-/* Whether some voters are slow, but a majority is not. Otherwise full copies would only add to the work (I14). */
-bool slow_disk_delays_shards(const struct chunks *c, uint32_t group);
+/* Whether some holders are slow, but a majority is not. Otherwise full copies would only add to the work (I14). */
+struct shard_holders;
+bool slow_disk_delays_shards(const struct chunks *c, const struct shard_holders *holders);
 
 /* yield.c */
 void yield_note_client(struct chunks *c, size_t bytes); /* A client's read or write has ended. */

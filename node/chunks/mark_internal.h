@@ -4,8 +4,7 @@
 
 #include "node/chunks/internal.h"
 
-/* The k for coding a chunk in this configuration. 0 if a voter is unreachable, or the group is about to change its k.
- */
+/* The k for coding a chunk in this configuration. 0 if a holder is unreachable, or the k is about to change. */
 uint8_t mark_k_for(const struct chunks *c, uint32_t group, const struct raft_config *config);
 void mark_release(struct chunks *c);
 

@@ -63,7 +63,7 @@ struct repair_item {
     enum item_presence presence;
     enum item_pending pending;
     uint32_t backoff_ms;
-    bool acknowledged;  /* it has a confirmed reference, so its write was acknowledged */
+    bool acknowledged;  /* it has a confirmed reference or a mark, so its write has succeeded */
     bool distrusted;    /* it may have been stored here before the chunk store was recreated */
     bool counted;       /* in the counts of missing chunks */
     bool untried;       /* an audit has made it, and no pull has begun */

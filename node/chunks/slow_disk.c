@@ -8,6 +8,7 @@
 #include "node/base/remedy.h"
 #include "node/base/time_units.h"
 #include "node/chunks/internal.h"
+#include "node/groups/placement/slots.h"
 
 #define SLOW_COMMIT_MS 1000 /* a coded write waits so long for its last shard */
 #define RECOVERED_COMMIT_MS 700
@@ -71,13 +72,12 @@ bool slow_disk_at(const struct chunks *c, uint32_t node) {
     return ping && ping->has_slow_disk;
 }
 
-bool slow_disk_delays_shards(const struct chunks *c, uint32_t group) {
-    const struct route *route = groups_route(c->params.groups, group);
+bool slow_disk_delays_shards(const struct chunks *c, const struct shard_holders *holders) {
     uint32_t slow = 0;
-    for (uint32_t i = 0; i < route->count; i++) {
-        if (slow_disk_at(c, route->nodes[i])) {
+    for (uint32_t i = 0; i < holders->count; i++) {
+        if (slow_disk_at(c, holders->all[i].node)) {
             slow++;
         }
     }
-    return slow > 0 && 2 * slow < route->count;
+    return slow > 0 && 2 * slow < holders->count;
 }

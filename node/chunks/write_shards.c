@@ -1,4 +1,4 @@
-/* Sends each voter its shard of a chunk, and marks the chunk when all have stored theirs (CODING.md). */
+/* Sends each holder its shard of a chunk, and marks the chunk when all have stored theirs (CODING.md). */
 #include "node/chunks/write_shards_internal.h"
 
 #include <stdlib.h>
@@ -266,12 +266,11 @@ struct shard_write *shard_write_begin(struct chunks *c, const struct shard_write
                               .late_ms = UINT64_MAX};
     w->params.config = NULL;
     blob_ref(params->chunk);
-    for (uint32_t i = 0; i < params->config->count; i++) {
-        const struct raft_replica *row = &params->config->replicas[i];
-        if (row->flags & RAFT_VOTER) {
-            w->targets[w->count++] = (struct shard_target){
-                .write = w, .node = row->node, .slot = raft_slot(row->id), .given = !params->claims};
-        }
+    const struct shard_holders holders = groups_shard_holders(c->params.groups, params->group, params->config);
+    CHECK(holders.count > params->k);
+    for (const struct shard_holder *holder = holders.all; holder < holders.all + holders.count; holder++) {
+        w->targets[w->count++] =
+            (struct shard_target){.write = w, .node = holder->node, .slot = holder->slot, .given = !params->claims};
     }
     TAILQ_INSERT_TAIL(&c->shard_writes, w, link);
     send_idle(w);

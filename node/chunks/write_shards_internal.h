@@ -1,4 +1,4 @@
-/* Sends every voter of a configuration its shard of one chunk, and marks the chunk when all have it (CODING.md). */
+/* Sends every holder of a configuration its shard of one chunk, and marks the chunk when all have it (CODING.md). */
 #ifndef SHOAL_CHUNKS_WRITE_SHARDS_H
 #define SHOAL_CHUNKS_WRITE_SHARDS_H
 

@@ -18,6 +18,7 @@
 #define AWAY 2 /* the host that is switched off, in most scenarios */
 #define BITS 3
 #define FILES 12
+#define REPORT_S 4 /* A replica waits for a chunk before it looks for it, and reports once a second. */
 
 static struct sim_fixture *found(struct script *s, struct fixture_options options) {
     options.out_after_ms = OUT_AFTER_MS;
@@ -362,4 +363,94 @@ void scenario_absent_code(struct script *s) {
     fixture_start(d, 5);
     coded_await(&f, (struct coded_count){.shards = 5}, "after its return");
     fixture_end(d);
+}
+
+/* ---- coding beside a vote that stays ----------------------------------------------------------------------------- */
+
+static void expect_spare(struct sim_fixture *d, uint64_t spare, const char *when) {
+    const uint64_t shown = fixture_fact(d, FACT_TOLERANCE, 0).value;
+    script_expect(d->script, shown == spare, "%s: the status shows %" PRIu64 " spare nodes, not %" PRIu64, when, shown,
+                  spare);
+}
+
+static void expect_readable(const struct coded_file *f, uint32_t host, const char *when) {
+    struct sim_fixture *d = f->sim_fixture;
+    const int rc = d->script->failed ? 0 : fixture_get(d, host, f->put->request.name);
+    script_expect(d->script, rc == 0, "%s: a get returns %s", when, err_name(rc));
+}
+
+/* The last node goes out. One file is coded afterwards, and one as it is written. */
+static void code_while_out(struct script *s, uint32_t nodes, uint32_t replicas) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = nodes, .replicas = replicas});
+    const uint32_t spare = (nodes - 2) / 2;
+    fixture_go_out(d, nodes);
+    const struct coded_file later = coded_put(d);
+    coded_set_class(d, STORAGE_CODED, 0);
+    coded_await(&later, (struct coded_count){.shards = nodes - 1}, "while a node is out");
+    const struct coded_file at_write = coded_put(d);
+    script_expect(s, coded_count(&at_write).copies == 0, "a file is written whole while a node is out");
+    fixture_run_for(d, SETTLE_MS / 4);
+    expect_spare(d, spare, "while a node is out");
+    for (uint32_t host = 2; host < 2 + spare; host++) {
+        fixture_crash(d, host, SIM_CRASH_POWER);
+    }
+    expect_readable(&later, 1, "without the spare nodes");
+    expect_readable(&at_write, 1, "without the spare nodes");
+
+    for (uint32_t host = 1; host <= nodes; host++) {
+        fixture_start(d, host);
+    }
+    fixture_run_for(d, SWEPT_MS);
+    coded_await(&later, (struct coded_count){.shards = nodes}, "after its return");
+    coded_await(&at_write, (struct coded_count){.shards = nodes}, "after its return");
+    expect_spare(d, (nodes - 1) / 2, "after its return");
+    fixture_end(d);
+}
+
+/* Two of five disks are on one host, whose loss would leave two of the other four. */
+static void keep_whole_for_host(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 5, .replicas = 5, .layout = "abcad"});
+    (void)coded_put_shards(d, 5);
+    fixture_go_out(d, 5);
+    const struct coded_file f = coded_put(d);
+    fixture_run_for(d, CODED_PASSES_MS);
+    script_expect(s, coded_count(&f).copies == 4, "the loss of one host would destroy a new file");
+    fixture_start(d, 5);
+    coded_await(&f, (struct coded_count){.shards = 5}, "after its return");
+    fixture_end(d);
+}
+
+void scenario_absent_coding(struct script *s) {
+    keep_whole_for_host(s);
+    code_while_out(s, 5, 5);
+    code_while_out(s, 5, 7);
+    code_while_out(s, 7, 7);
+    code_while_out(s, 4, 4);
+    code_while_out(s, 6, 6);
+}
+
+/* The node returns on a narrow link, which delays its log and its shards. */
+static void return_slowly(struct script *s, unsigned small_files) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 5, .replicas = 5});
+    fixture_go_out(d, 5);
+    for (unsigned i = 0; i < small_files; i++) {
+        script_require(s, fixture_put(d, 1, CODED_BUCKET "/small", 10000) == 0, "a small file is stored");
+    }
+    const struct coded_file f = coded_put_shards(d, 4);
+    coded_throttle(d, 5, true);
+    fixture_start(d, 5);
+    unsigned wrong_s = 0;
+    for (uint64_t ms = 0; ms < SWEPT_MS && !s->failed && coded_count(&f).shards == 4; ms += 1000) {
+        wrong_s += fixture_fact(d, FACT_TOLERANCE, 0).value > 1;
+        fixture_run_for(d, 1000);
+    }
+    script_expect(s, wrong_s <= REPORT_S, "for %u s, the status counts a node that lacks its shard", wrong_s);
+    coded_throttle(d, 5, false);
+    coded_await(&f, (struct coded_count){.shards = 5}, "after its return");
+    fixture_end(d);
+}
+
+void scenario_absent_shard(struct script *s) {
+    return_slowly(s, 0);
+    return_slowly(s, 100);
 }

@@ -555,6 +555,8 @@
     X(absent_old_copy, "absent-old-copy", "I9, a kept learner returns from an old copy")                               \
     X(absent_witness, "absent-witness", "I27, a witness keeps its chunks while the second server is out")              \
     X(absent_full_copy, "absent-full-copy", "I27, a returned node keeps a copy that one host has coded")               \
+    X(absent_coding, "absent-coding", "files are coded while one of four to seven replicas is out")                    \
+    X(absent_shard, "absent-shard", "I22, the status counts a returned node only with its shards")                     \
     X(absent_code, "absent-code", "I27, a narrower code must not make the shards of an absent host useless")           \
     X(host_upgrade, "host-upgrade", "I16, nodes that share a machine, before and after an upgrade")                    \
     X(replica_count, "replica-count", "3, 5, 3, 1 and 3 replicas under load")                                          \

@@ -61,9 +61,50 @@ static void count_voter(struct swarm *w, uint32_t group, const struct raft_repli
 }
 
 /* Coded data survives as many lost disks as the group's quorum does, and at least one. */
-static bool is_redundant(const struct chunk_census *c) {
+static bool has_parity(const struct chunk_census *c) {
     uint32_t tolerated = c->voters > 2 ? (c->voters - 1) / 2 : 1;
-    return c->tally.full > c->voters / 2 || (c->has_shards && erasure_losses_to_destroy(&c->tally) > tolerated);
+    return c->has_shards && erasure_losses_to_destroy(&c->tally) > tolerated;
+}
+
+static bool is_redundant(const struct chunk_census *c) {
+    return c->tally.full > c->voters / 2 || has_parity(c);
+}
+
+/* The tables are sampled, and a write or a mark may have begun before the last check. */
+static bool was_out(struct swarm *w, uint32_t node, uint64_t since_us) {
+    for (uint32_t host = 1; host <= w->count; host++) {
+        const struct swarm_node *n = swarm_node(w, host);
+        const struct member *row = n->ready ? members_find(node_members(n->node), node) : NULL;
+        if (row && row->state == MEMBER_OUT) {
+            return true;
+        }
+        if (n->number == node && n->out_us != 0 && n->out_us + DURABILITY_OLD_US >= since_us) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A chunk may be coded without one voter that is out. It must then be as redundant as in a group without that voter,
+ * until the voter has its shard. Returns that voter's node, or 0. */
+static uint32_t find_excused(struct swarm *w, const struct raft_config *config, const struct acked_chunk *chunk,
+                             uint32_t voters) {
+    const struct raft_replica *end = config->replicas + config->count;
+    for (const struct raft_replica *absent = config->replicas; absent < end; absent++) {
+        struct chunk_census others = {0};
+        if (absent->node != chunk->excused && !was_out(w, absent->node, chunk->checked_us)) {
+            continue;
+        }
+        for (const struct raft_replica *row = config->replicas; row < end; row++) {
+            if ((row->flags & RAFT_VOTER) != 0 && row != absent) {
+                count_voter(w, group_of(w, &chunk->digest), row, &chunk->digest, voters / 2 + 1, &others);
+            }
+        }
+        if (has_parity(&others)) {
+            return absent->node;
+        }
+    }
+    return 0;
 }
 
 /* The count that the swarm was founded with, or a higher one that an operator has set since. */
@@ -107,8 +148,9 @@ void durability_check_chunk(struct swarm *w, const char *name, struct acked_chun
     }
     const bool hit = is_hit(w, chunk, c.voters);
     chunk->degraded = c.in_doubt || ((chunk->degraded || hit) && !is_redundant(&c));
+    chunk->excused = is_redundant(&c) ? 0 : find_excused(w, config, chunk, voters);
     chunk->checked_us = sim_now_us(w->sim);
-    if (is_redundant(&c) || (!c.has_shards && c.tally.full + c.excused > c.voters / 2)) {
+    if (is_redundant(&c) || chunk->excused != 0 || (!c.has_shards && c.tally.full + c.excused > c.voters / 2)) {
         return;
     }
     uint32_t losses = erasure_losses_to_destroy(&c.tally);

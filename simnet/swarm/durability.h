@@ -11,6 +11,7 @@ struct acked_chunk {
     struct digest digest;
     uint64_t checked_us; /* Initially the start of the put. */
     bool degraded;       /* A fault may have destroyed a shard, and full redundancy has not been seen since. */
+    uint32_t excused;    /* The node that was out when the chunk was coded, while it lacks its shard; or 0. */
 };
 
 struct acked_put { /* The last acknowledged put of a name. */
@@ -30,7 +31,8 @@ void durability_init(struct durability_checker *p, struct swarm *w, const struct
 /*
  * Records and checks an acknowledged put (see history_acknowledge). Unless the file may already have been replaced,
  * each chunk needs full copies on a majority of its group's voters, or copies and shards that survive the loss of any
- * minority. After a fault has destroyed a disk, or the page of this chunk, k shards suffice until the repair. A
+ * minority. If it was coded while a voter was out, that is a minority of the others, until the voter has its shard.
+ * After a fault has destroyed a disk, or the page of this chunk, k shards suffice until the repair. A
  * violation calls swarm_fail.
  */
 void durability_acknowledged(struct durability_checker *p, uint32_t name, uint64_t content, uint64_t size);

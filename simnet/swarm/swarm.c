@@ -681,6 +681,16 @@ static void compare_tables(struct swarm *w, uint32_t i) {
     }
 }
 
+static void note_out_members(struct swarm *w, uint32_t i) {
+    const struct members *members = node_members(w->nodes[i].node);
+    for (uint32_t j = 0; j < w->count; j++) {
+        const struct member *row = members_find(members, w->nodes[j].number);
+        if (row && row->state == MEMBER_OUT) {
+            w->nodes[j].out_us = sim_now_us(w->sim);
+        }
+    }
+}
+
 void swarm_check(struct swarm *w) {
     machines_check_gate(w);
     sim_roles_check_gate(w);
@@ -690,6 +700,7 @@ void swarm_check(struct swarm *w) {
         if (w->nodes[i].ready) {
             node_invariant(w->nodes[i].node);
             compare_tables(w, i);
+            note_out_members(w, i);
         }
     }
     for (uint32_t i = 0; i < w->count; i++) {

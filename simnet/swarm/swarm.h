@@ -74,6 +74,7 @@ struct swarm_node {
     const char *machine, *zone;          /* Its --host and --zone options; NULL to assign them in turn. */
     struct repair_watch *repair_watches; /* By group, while its space is scarce (repair_space.c). */
     uint64_t witness_us;                 /* When it last was a witness, or 0. */
+    uint64_t out_us;                     /* When some node's table last showed it as out, or 0. */
 };
 
 struct swarm_corruption {

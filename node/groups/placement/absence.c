@@ -13,6 +13,7 @@ struct node_set {
 struct arc_roll {
     unsigned voter_count; /* in any state */
     unsigned out_voters;
+    uint32_t out_voter;      /* the node of the last of them */
     struct node_set serving; /* the voters that are up */
     struct node_set holders; /* those of them that are no witness */
     struct node_set absent;  /* the data nodes that are out, or kept as learners since they were */
@@ -40,7 +41,10 @@ static struct arc_roll roll_of(const struct absence_view *view) {
         if (!member) {
             continue;
         }
-        roll.out_voters += votes && member->state == MEMBER_OUT;
+        if (votes && member->state == MEMBER_OUT) {
+            roll.out_voters++;
+            roll.out_voter = row->node;
+        }
         if (votes && member_serves(member)) {
             add_node(&roll.serving, row->node);
         }
@@ -245,6 +249,22 @@ bool absence_bars_coding(const struct absence_view *view) {
         }
     }
     return false;
+}
+
+/* The other voters must have a shard to spare, and must survive each loss of a host or zone that all would survive. */
+uint32_t absence_excused_voter(const struct absence_view *view) {
+    if (!absence_keeps_votes(view)) {
+        return 0;
+    }
+    const struct arc_roll roll = roll_of(view);
+    const unsigned k = shard_k(roll.voter_count);
+    if (roll.has_witness || k == 0 || roll.holders.count <= k) {
+        return 0;
+    }
+    if (some_loss_leaves(view, &roll, roll.out_voter, k - 1, k)) {
+        return 0;
+    }
+    return roll.out_voter;
 }
 
 bool absence_bars_shard(const struct absence_view *view, uint32_t node) {

@@ -25,13 +25,15 @@ bool absence_keeps_votes(const struct absence_view *view);
 bool absence_bars_move(const struct members *members, struct arc_nodes present, struct arc_nodes goal);
 /* Whether the arc must hold whole copies, because a new code would survive less than the arc did before the absence. */
 bool absence_bars_coding(const struct absence_view *view);
+/* Returns the node of the voter that is out, if chunks may be coded without it; otherwise 0. */
+uint32_t absence_excused_voter(const struct absence_view *view);
 /* Whether the replica on `node` must keep a whole copy that its shard could replace. */
 bool absence_bars_shard(const struct absence_view *view, uint32_t node);
 /* Whether the witness on `node` must keep the chunks that all other voters have. */
 bool absence_bars_release(const struct absence_view *view, uint32_t node);
 
-/* Returns false if the rules do not apply: the swarm's protocol is too old, or the node lacks a placement or a replica.
- * The view borrows `config`. If that is NULL, it shows the local replica's. */
+/* Returns false if the rules do not apply: the swarm's protocol is too old, or the node lacks a placement.
+ * The view borrows `config`. If that is NULL, it shows the local replica's, and so needs one. */
 bool groups_absence_view(const struct groups *g, uint32_t group, const struct raft_config *config,
                          struct absence_view *out);
 

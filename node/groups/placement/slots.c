@@ -8,6 +8,7 @@
 #include "node/groups/placement/guards_internal.h"
 
 _Static_assert(RAFT_REPLICAS_MAX < RAFT_SLOTS, "a slot is always free");
+_Static_assert(ROUTE_NODES_MAX <= RAFT_REPLICAS_MAX, "a route fits a configuration");
 
 uint8_t groups_slot(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
@@ -80,30 +81,55 @@ uint8_t groups_placed_k(const struct groups *g, uint32_t group) {
     return (uint8_t)MIN(k, k_max);
 }
 
+struct shard_holders groups_shard_holders(const struct groups *g, uint32_t group, const struct raft_config *config) {
+    struct shard_holders holders = {0};
+    struct absence_view view;
+    uint32_t excused = 0;
+    if (groups_absence_view(g, group, config, &view)) {
+        excused = absence_excused_voter(&view);
+    }
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if ((row->flags & RAFT_VOTER) && row->node != excused) {
+            holders.all[holders.count++] = (struct shard_holder){row->node, raft_slot(row->id)};
+        }
+    }
+    return holders;
+}
+
+struct shard_holders groups_likely_holders(const struct groups *g, uint32_t group) {
+    const struct route *route = groups_route(g, group);
+    struct raft_config config = {.count = route->count};
+    for (uint8_t i = 0; i < route->count; i++) {
+        config.replicas[i] = (struct raft_replica){.node = route->nodes[i], .flags = RAFT_VOTER};
+    }
+    return groups_shard_holders(g, group, &config);
+}
+
+bool groups_reach_holders(const struct groups *g, const struct shard_holders *holders) {
+    for (uint32_t i = 0; i < holders->count; i++) {
+        if (!peers_reaches(g->params.peers, holders->all[i].node)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool groups_has_parity(const struct groups *g, uint32_t group, uint8_t k) {
     CHECK(group < g->count);
     if (!g->replicas[group]) {
         return false;
     }
     const struct raft_config *config = raft_config(g->replicas[group]->raft);
-    uint32_t voters = 0, reachable = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        if (config->replicas[i].flags & RAFT_VOTER) {
-            voters++;
-            if (peers_reaches(g->params.peers, config->replicas[i].node)) {
-                reachable++;
-            }
-        }
-    }
-    return voters > k && reachable == voters && groups_code_k(config) > 0;
+    const struct shard_holders holders = groups_shard_holders(g, group, config);
+    return holders.count > k && groups_reach_holders(g, &holders) && groups_code_k(config) > 0;
 }
 
 bool groups_others_miss_chunks(const struct groups *g, uint32_t group) {
     CHECK(group < g->count && g->replicas[group]);
-    const struct raft_config *config = raft_config(g->replicas[group]->raft);
-    for (uint32_t i = 0; i < config->count; i++) {
-        const struct raft_replica *row = &config->replicas[i];
-        if ((row->flags & RAFT_VOTER) && row->node != g->self && missing_chunks_at(g, row->node, group)) {
+    const struct shard_holders holders = groups_shard_holders(g, group, raft_config(g->replicas[group]->raft));
+    for (uint32_t i = 0; i < holders.count; i++) {
+        const uint32_t node = holders.all[i].node;
+        if (node != g->self && missing_chunks_at(g, node, group)) {
             return true;
         }
     }

@@ -24,9 +24,22 @@ bool groups_places_witness(const struct groups *g, uint32_t group);
  * k without it. */
 uint8_t groups_placed_k(const struct groups *g, uint32_t group);
 
-/* Whether the local replica's group is not joint, and has more than k voters, which are all reachable. */
+/* The holders are the voters that must have a chunk before it is coded: all but that of absence_excused_voter. */
+struct shard_holders {
+    uint32_t count;
+    struct shard_holder {
+        uint32_t node;
+        uint8_t slot;
+    } all[RAFT_REPLICAS_MAX];
+};
+struct shard_holders groups_shard_holders(const struct groups *g, uint32_t group, const struct raft_config *config);
+/* Guesses their nodes from the route, before a commit has returned the configuration. The slots are not valid. */
+struct shard_holders groups_likely_holders(const struct groups *g, uint32_t group);
+bool groups_reach_holders(const struct groups *g, const struct shard_holders *holders);
+
+/* Whether the local replica's group is not joint, and has more than k holders, which are all reachable. */
 bool groups_has_parity(const struct groups *g, uint32_t group, uint8_t k);
-/* Whether a voter on another node reports missing chunks. The group must have a local replica. */
+/* Whether a holder on another node reports missing chunks. The group must have a local replica. */
 bool groups_others_miss_chunks(const struct groups *g, uint32_t group);
 
 #endif

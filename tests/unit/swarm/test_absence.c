@@ -182,6 +182,34 @@ TEST(a_narrower_code_is_barred_only_where_a_loss_would_need_the_old_shards) {
     assert_false(decide(BARS_CODING, "axuv axuv bxuv bxuv cxov", 5, "1234"));
 }
 
+static uint32_t excused_voter(const char *words, unsigned replicas, const char *placed) {
+    struct arc_case c;
+    arc_init(&c, words, replicas, placed);
+    const uint32_t node = absence_excused_voter(&c.view);
+    members_free(c.members);
+    return node;
+}
+
+TEST(chunks_are_coded_without_a_voter_that_is_out_if_the_others_have_a_shard_to_spare) {
+    assert_int_equal(excused_voter("axuv bxov cxuv dxuv exuv", 5, "1345"), 2);
+    assert_int_equal(excused_voter("axuv bxuv cxuv dxuv exuv fxuv gxov", 7, "123456"), 7);
+    assert_int_equal(excused_voter("axuv bxuv cxov", 3, "12"), 0);
+    assert_int_equal(excused_voter("axuv axuv axov", 3, "12"), 0);
+    assert_int_equal(excused_voter("axuv bxuv cxuv dxov exov", 5, "123"), 0);
+    assert_int_equal(excused_voter("axuv bxuv cxuv dxUv exov", 5, "1234"), 0);
+}
+
+TEST(a_voter_that_is_being_replaced_is_not_excused) {
+    assert_int_equal(excused_voter("axuv bxuv cxuv dxuv exov fxul", 5, "12346"), 0);
+}
+
+TEST(nor_is_one_whose_shard_the_loss_of_a_host_or_zone_would_need) {
+    assert_int_equal(excused_voter("axuv axuv bxuv cxuv dxov", 5, "1234"), 0);
+    assert_int_equal(excused_voter("axuv bxuv cyuv dyuv ezov", 5, "1234"), 0);
+    assert_int_equal(excused_voter("axuv bxuv cxuv dxuv axov", 5, "1234"), 5);
+    assert_int_equal(excused_voter("axuv axuv axuv axuv bxov", 5, "1234"), 5);
+}
+
 TEST(a_kept_learner_cuts_its_copy_only_if_its_shard_suffices) {
     assert_true(decide(BARS_SHARD, "axuv axuv axuv bxuk", 3, "124"));
     assert_false(decide(BARS_SHARD, "axuv axuv cxuv bxuk", 3, "134"));
