@@ -3,9 +3,12 @@
  * receives a put must check, and no replica can.
  *
  *   read all partitions ──one has the layout fs──▶ read that of the tree ──it has not──▶ lost
+ *     └──some are unreachable──▶ find one of the others whose arc has had no loss ──there is none──▶ unavailable
  *
  * The second read keeps a concurrent creation from passing for a loss. Any other result holds until the next rescue.
- * A check that has missed a partition lets puts pass, and repeats in the background. */
+ *
+ * An unreachable partition may be the last that knows the layout. One that has never lost anything would know it too,
+ * so it lets puts pass, and the check repeats in the background. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,10 +16,16 @@
 #include "node/files/tree_internal.h"
 #include "node/groups/recovery/heir.h"
 
-#define PARTITIONS_TIMEOUT_MS 2000 /* A put to an ordinary bucket does not need the other partitions. */
+#define PARTITIONS_TIMEOUT_MS 2000               /* A put to an ordinary bucket seldom needs the other partitions. */
+#define NEEDED_TIMEOUT_MS (FILES_TIMEOUT_MS / 2) /* If it does, they get this long. */
 #define REPEAT_MS 50000
 #define PARTIAL_RESULT_MS 60000 /* outlasts the repeat */
 #define SET_SIZE 16             /* A bucket may use any slot of one set of the cache. */
+
+struct partition_read {
+    struct tree_check *check;
+    bool has_responded;
+};
 
 struct tree_check {
     struct files *files;
@@ -25,6 +34,13 @@ struct tree_check {
     uint32_t loss_epoch;
     bool is_reading;
     struct timer repeat;
+    struct check_round {
+        uint64_t timeout_ms;
+        struct partition_read reads[NAME_PARTITIONS];
+        uint32_t open; /* reads without a result */
+        unsigned next; /* the partitions before this one have had a loss, or have not responded */
+        bool has_fs, has_unreachable, has_corrupt_row;
+    } round;
 };
 
 static uint64_t bucket_id(const struct name *name) {
@@ -101,17 +117,87 @@ static void tree_partition_read(void *ctx, const struct files_result *result, co
     }
 }
 
-static void partitions_read(void *ctx, const struct files_result *result, const struct files_bucket *bucket,
-                            uint32_t count, bool more) {
-    struct tree_check *check = ctx;
+static uint32_t group_of(const struct tree_check *check, unsigned partition) {
     const struct name *tree = &check->tree;
-    (void)more;
-    if (count == 0 || bucket->kind.layout != LAYOUT_FS) {
-        pass(check, result->status == 0 || result->status == ERR_NOT_FOUND);
+    return groups_of(check->files->params.groups, name_partition_position(tree->bucket, tree->bucket_size, partition));
+}
+
+static void begin_round(struct tree_check *check, uint64_t timeout_ms);
+static void find_intact_partition(struct tree_check *check);
+
+static void losses_read_done(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                             size_t size) {
+    struct loss_page page;
+    (void)config;
+    if (status == 0 && schema_decode(&loss_page_schema, result, size, &page) == 0 && page.rows.size == 0) {
+        pass(ctx, false);
         return;
     }
-    files_bucket_partition(check->files, tree->bucket, tree->bucket_size, name_partition(tree), NULL,
-                           tree_partition_read, check);
+    find_intact_partition(ctx);
+}
+
+/* An accepted loss counts too, because the acceptance brings no tree back. */
+static void find_intact_partition(struct tree_check *check) {
+    const struct query query = {.kind = QUERY_LOSSES, .u.losses.last_kind = LOSS_ACCEPTED};
+    struct groups *g = check->files->params.groups;
+    struct check_round *round = &check->round;
+    while (round->next < NAME_PARTITIONS && groups_has_feature(g, FEATURE_LOSSES)) {
+        const unsigned partition = round->next++;
+        if (round->reads[partition].has_responded) {
+            groups_query(g, group_of(check, partition), &query, PARTITIONS_TIMEOUT_MS, losses_read_done, check);
+            return;
+        }
+    }
+    if (round->timeout_ms < NEEDED_TIMEOUT_MS) {
+        begin_round(check, NEEDED_TIMEOUT_MS);
+        return;
+    }
+    finish(check, ERR_UNAVAILABLE);
+}
+
+static void end_round(struct tree_check *check) {
+    const struct name *tree = &check->tree;
+    if (check->round.has_fs) {
+        files_bucket_partition(check->files, tree->bucket, tree->bucket_size, name_partition(tree), NULL,
+                               tree_partition_read, check);
+    } else if (check->round.has_unreachable) {
+        find_intact_partition(check);
+    } else {
+        pass(check, !check->round.has_corrupt_row); /* Such a row must not block the whole bucket (I18). */
+    }
+}
+
+static void partition_read_done(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                                size_t size) {
+    struct partition_read *read = ctx;
+    struct check_round *round = &read->check->round;
+    struct bucket_row row;
+    (void)config;
+    const int rc = bucket_row_of_response(status, result, size, &row);
+    if (rc == 0 || rc == ERR_NOT_FOUND) {
+        read->has_responded = true;
+        round->has_fs |= rc == 0 && row.kind.layout == LAYOUT_FS;
+    } else if (rc == ERR_DAMAGED || rc == ERR_CORRUPT) {
+        round->has_corrupt_row = true;
+    } else {
+        round->has_unreachable = true;
+    }
+    CHECK(round->open > 0);
+    if (--round->open == 0) {
+        end_round(read->check);
+    }
+}
+
+static void begin_round(struct tree_check *check, uint64_t timeout_ms) {
+    struct groups *g = check->files->params.groups;
+    check->loss_epoch = groups_loss_epoch(g);
+    check->round = (struct check_round){.timeout_ms = timeout_ms, .open = NAME_PARTITIONS};
+    for (unsigned partition = 0; partition < NAME_PARTITIONS; partition++) {
+        const struct query query = {.kind = QUERY_BUCKET, .name = check->tree, .partition = partition};
+        struct partition_read *read = &check->round.reads[partition];
+        read->check = check;
+        groups_query(g, group_of(check, partition), &query, timeout_ms, partition_read_done, read);
+    }
 }
 
 static void read_partitions(struct tree_check *check) {
@@ -120,8 +206,7 @@ static void read_partitions(struct tree_check *check) {
     }
     timer_stop(check->files->params.timers, &check->repeat);
     check->is_reading = true;
-    check->loss_epoch = groups_loss_epoch(check->files->params.groups);
-    bucket_count(check->files, &check->tree, PARTITIONS_TIMEOUT_MS, partitions_read, check);
+    begin_round(check, PARTITIONS_TIMEOUT_MS);
 }
 
 /* Only a cached result is renewed, which bounds the number of checks. */

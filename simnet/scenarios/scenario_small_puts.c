@@ -1,9 +1,12 @@
 /* The round trips of small puts: their credit, and the checks that their leader makes. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "dht/ring.h"
 #include "node/base/s3_record.h"
 #include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
@@ -17,6 +20,8 @@
 #define TREES 12
 #define TREE_FILES 16
 #define RESCUE_MS 20000
+#define SURVIVED 1 /* the groups of two arcs */
+#define EMPTIED 2
 
 static const uint8_t zeros[CHUNK_PLAIN_MAX];
 
@@ -233,25 +238,38 @@ static unsigned count_refused(struct sim_fixture *d, unsigned tree) {
     return refused;
 }
 
-/* Half of the arcs start empty. */
-void scenario_lost_tree(struct script *s) {
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = TREE_BITS, .replicas = 1});
+static void create_trees(struct sim_fixture *d) {
     char bucket[USER_NAME_SIZE];
-    unsigned lost = 0;
     for (unsigned tree = 0; tree < TREES; tree++) {
         (void)snprintf(bucket, sizeof(bucket), "tree%u", tree);
         create_bucket(d, 1, bucket, (struct bucket_kind){.layout = LAYOUT_FS});
     }
     fixture_run_for(d, RESCUE_MS);
-    fixture_crash(d, 2, SIM_CRASH_POWER);
-    fixture_crash(d, 1, SIM_CRASH_PROCESS);
-    swarm_wipe_host(&d->stage.swarm, 2);
-    checker_release(d->stage.swarm.raft_checker); /* The empty arcs begin new logs, in a new swarm. */
-    checker_init(d->stage.swarm.raft_checker, &d->stage.swarm, TREE_BITS);
-    fixture_start_alone(d, 1);
-    fixture_run_for(d, RESCUE_MS);
+}
 
+/* All other nodes are lost, and their arcs start empty. */
+static void continue_alone(struct sim_fixture *d, uint32_t survivor, unsigned bits) {
+    if (d->script->failed) {
+        return;
+    }
+    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+        fixture_crash(d, host, host == survivor ? SIM_CRASH_PROCESS : SIM_CRASH_POWER);
+        if (host != survivor) {
+            swarm_wipe_host(&d->stage.swarm, host);
+        }
+    }
+    checker_release(d->stage.swarm.raft_checker); /* The empty arcs begin new logs, in a new swarm. */
+    checker_init(d->stage.swarm.raft_checker, &d->stage.swarm, bits);
+    fixture_start_alone(d, survivor);
+    fixture_run_for(d, RESCUE_MS);
+}
+
+void scenario_lost_tree(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = TREE_BITS, .replicas = 1});
+    unsigned lost = 0;
+    create_trees(d);
+    continue_alone(d, 1, TREE_BITS);
     for (unsigned tree = 0; tree < TREES && !s->failed; tree++) {
         const unsigned refused = count_refused(d, tree);
         script_expect(s, refused == 0 || refused == TREE_FILES, "tree %u refuses only %u files", tree, refused);
@@ -259,4 +277,91 @@ void scenario_lost_tree(struct script *s) {
     }
     script_require(s, lost > 0 && lost < TREES, "some trees are lost");
     fixture_abandon(d);
+}
+
+/* Returns how many puts succeed. They all wait at once. */
+static unsigned count_accepted(struct sim_fixture *d, uint32_t node, const char *bucket) {
+    struct raw_client *c = connect_without_key(d, node);
+    struct raw_request *puts[TREE_FILES];
+    char name[USER_NAME_SIZE];
+    unsigned accepted = 0;
+    for (unsigned i = 0; i < TREE_FILES; i++) {
+        (void)snprintf(name, sizeof(name), "%.32s/%u", bucket, i);
+        puts[i] = put_plain(c, name, SMALL_SIZE, SMALL_SIZE);
+    }
+    for (unsigned i = 0; i < TREE_FILES; i++) {
+        accepted += raw_status(puts[i]) == 0;
+    }
+    raw_close(c);
+    return accepted;
+}
+
+/* Of three nodes, none has both arcs. That with the first continues alone, and the others join it. */
+static void rescue_first_arc(struct sim_fixture *d) {
+    const uint32_t survivor = fixture_leader(d, SURVIVED);
+    script_require(d->script, fixture_leader(d, EMPTIED) != survivor, "two nodes have the arcs");
+    continue_alone(d, survivor, 1);
+    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+        if (host != survivor) {
+            fixture_join(d, host, survivor);
+        }
+    }
+    fixture_run_for(d, RESCUE_MS);
+}
+
+/* Finds a name in the group that begins with `prefix`. */
+static void find_name(struct sim_fixture *d, const char *prefix, uint32_t group, char name[USER_NAME_SIZE]) {
+    unsigned i = 0;
+    do {
+        (void)snprintf(name, USER_NAME_SIZE, "%s%u", prefix, i++);
+    } while (!d->script->failed && fixture_group(d, name) != group);
+}
+
+/* Only the arc that is down knows the layout. */
+static void hide_layout(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .replicas = 1});
+    char file[USER_NAME_SIZE];
+    create_trees(d);
+    rescue_first_arc(d);
+    const uint32_t down = fixture_leader(d, SURVIVED), up = fixture_leader(d, EMPTIED);
+    script_require(s, down != up, "two nodes have the arcs again");
+    find_name(d, "docs/", EMPTIED, file);
+    script_require(s, fixture_put(d, down, file, SMALL_SIZE) == 0, "an ordinary bucket takes a file");
+    fixture_crash(d, down, SIM_CRASH_POWER);
+
+    unsigned hidden = 0;
+    for (unsigned tree = 0; tree < TREES && !s->failed; tree++) {
+        char bucket[USER_NAME_SIZE];
+        struct name root;
+        (void)snprintf(bucket, sizeof(bucket), "tree%u", tree);
+        CHECK(fs_name_of(bucket, strlen(bucket), &root) == 0);
+        if (1 + ring_arc(name_position(&root), 1) == EMPTIED) {
+            hidden++;
+            script_expect(s, count_accepted(d, up, bucket) == 0, "%s has lost its tree, and accepts a file", bucket);
+        }
+    }
+    script_require(s, hidden > 0, "some trees are lost");
+    script_expect(s, fixture_remove_kept(d, up, file) == 0, "a removal needs the other partitions");
+    fixture_abandon(d);
+}
+
+/* Without its second member, a swarm looks as if it might have been rescued. */
+static void lose_nothing(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = TREE_BITS, .replicas = 1});
+    struct swarm_node *second = swarm_node(&d->stage.swarm, 2);
+    second->leaving = true;
+    script_require(s, fixture_member(d, 1, CLIENT_DRAIN, second->number, false) == 0, "a node drains");
+    fixture_run_for(d, RESCUE_MS);
+    script_require(s, second->left, "the drain ends");
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    const unsigned accepted = count_accepted(d, 1, "docs");
+    script_expect(s, accepted > 0, "an arc without a loss refuses puts to an ordinary bucket");
+    script_require(s, accepted < TREE_FILES, "some arcs are down");
+    fixture_abandon(d);
+}
+
+void scenario_lost_tree_partial(struct script *s) {
+    hide_layout(s);
+    lose_nothing(s);
 }

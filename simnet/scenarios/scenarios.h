@@ -520,6 +520,7 @@
     X(rescued, "rescued", "two of three disks are lost, and the third continues alone")                                \
     X(rescued_return, "rescued-return", "a lost node returns after a rescue")                                          \
     X(lost_tree, "lost-tree", "I11, a file system whose tree a rescue has lost refuses every put")                     \
+    X(lost_tree_partial, "lost-tree-partial", "I11, a lost tree refuses puts while arcs are down")                     \
     X(rescued_corrupt, "rescued-corrupt", "a rescue from a copy that has lost journal records")                        \
     X(rescued_cut, "rescued-cut", "power cuts during a rescue")                                                        \
     X(copy_vouched, "copy-vouched", "I9, a moved directory serves without a dead member only after a vouch")           \
