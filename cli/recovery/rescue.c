@@ -289,6 +289,7 @@ static int store_peer_addresses(struct rescue_run *r) {
 static int audit_files(struct rescue_run *r, const struct rescue_swarm *swarm, enum file_audit_mode mode) {
     const struct file_audit_params params = {.disk = r->disk,
                                              .mode = mode,
+                                             .replayed = mode == AUDIT_INSPECT ? rescue_replayed(r->rescue) : NULL,
                                              .bits = (unsigned)__builtin_ctz(swarm->arcs),
                                              .lost_arcs = r->lost_arcs,
                                              .records_losses = swarm->records_losses,
@@ -297,6 +298,18 @@ static int audit_files(struct rescue_run *r, const struct rescue_swarm *swarm, e
     r->audit = NULL;
     TRY(file_audit_new(&params, &r->audit));
     return rescue_watch_wait(&r->watch);
+}
+
+static int inspect_files(struct rescue_run *r, const struct rescue_swarm *swarm) {
+    TRY(rescue_replay(r->rescue));
+    TRY(rescue_watch_wait(&r->watch));
+    return audit_files(r, swarm, AUDIT_INSPECT);
+}
+
+static int record_files(struct rescue_run *r, const struct rescue_swarm *swarm) {
+    rescue_store_replay(r->rescue);
+    TRY(rescue_watch_wait(&r->watch));
+    return audit_files(r, swarm, AUDIT_RECORD);
 }
 
 static void print_loss(const struct rescue_run *r, const struct rescue_swarm *swarm, const struct rescue_loss *loss) {
@@ -371,7 +384,7 @@ static int go_alone(struct rescue_run *r) {
         return ERR_DAMAGED;
     }
 
-    int rc = audit_files(r, &swarm, AUDIT_INSPECT);
+    int rc = inspect_files(r, &swarm);
     if (rc == 0) {
         rescue_print_files(&r->watch, file_audit_readable(r->audit));
     } else {
@@ -399,7 +412,7 @@ static int go_alone(struct rescue_run *r) {
     bool has_losses = r->watch.lost[FILE_UNREADABLE].count > 0 || r->watch.lost[FILE_VERSION_UNREADABLE].count > 0 ||
                       r->watch.lost[FILE_NAME_LOST].count > 0 || shortage.chunks > 0;
     if (has_losses) {
-        rc = audit_files(r, &swarm, AUDIT_RECORD);
+        rc = record_files(r, &swarm);
         if (rc != 0) {
             printf("cannot store the list of unreadable files, so 'shoal status' will not show them: %s\n",
                    err_text(rc));

@@ -22,6 +22,7 @@
 #include "node/machine/salvage.h"
 #include "node/recovery/loss_notes_internal.h"
 #include "node/store/chunk_files/compress.h"
+#include "node/store/overlay.h"
 #include "node/swarm/status/unreadable.h"
 
 #define BATCH_CHANGES 256
@@ -173,7 +174,8 @@ static int write_chunks(struct txn *txn, struct disk_op *op) {
     return 0;
 }
 
-/* After rescue_alone, the unapplied part of the log may remove the version, so the arc's leader must check it. */
+/* After rescue_alone, an unfinished transaction or a log that has stopped at a corrupt row may still remove the
+ * version, so the arc's leader must check it. */
 static int write_restored_ref(struct txn *txn, const struct file_audit *a, const struct audit_change *change) {
     TRY(salvage_restore_ref(txn, &change->ref, (uint32_t)(change->size - CHUNK_HEADER_SIZE)));
     if (a->params.mode != AUDIT_RECORD) {
@@ -482,8 +484,7 @@ static void report_pathless(const struct file_audit *a) {
 }
 
 /* Advances to the next file that has chunks to check. A file with inline content is counted as readable on the way. */
-static int scan_files(struct txn *txn, struct disk_op *op) {
-    struct file_audit *a = audit_of(op);
+static int scan_files(struct txn *txn, struct file_audit *a) {
     a->has_row = false;
     for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row; i++) {
         TRY(salvage_next_file(txn, &a->cursor, &a->file));
@@ -498,8 +499,7 @@ static int scan_files(struct txn *txn, struct disk_op *op) {
     return 0;
 }
 
-static int scan_refs(struct txn *txn, struct disk_op *op) {
-    struct file_audit *a = audit_of(op);
+static int scan_refs(struct txn *txn, struct file_audit *a) {
     a->has_row = false;
     for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row; i++) {
         TRY(salvage_next_ref(txn, &a->cursor, &a->ref));
@@ -557,6 +557,17 @@ static void audit_ref(struct file_audit *a) {
     } else {
         look_for_chunk(a, false); /* A prepared transaction may still store a pending version. */
     }
+}
+
+static int scan(struct txn *txn, struct disk_op *op) {
+    struct file_audit *a = audit_of(op);
+    if (a->params.replayed) {
+        txn = overlay_on(a->params.replayed, txn);
+    }
+    if (a->in_refs) {
+        return scan_refs(txn, a);
+    }
+    return scan_files(txn, a);
 }
 
 static int remove_marks(struct txn *txn, struct disk_op *op) {
@@ -630,13 +641,14 @@ static void advance(struct file_audit *a) {
             end_file(a);
         }
     }
-    disk_read(a->params.disk, DISK_META, prepare(a, a->in_refs ? scan_refs : scan_files, row_read));
+    disk_read(a->params.disk, DISK_META, prepare(a, scan, row_read));
 }
 
 /* ---- starting and stopping --------------------------------------------------------------------------------------- */
 
 int file_audit_new(const struct file_audit_params *params, struct file_audit **ret_audit) {
     CHECK(params->events.lost && params->events.progress && params->events.done && params->lost_arcs);
+    CHECK((params->mode == AUDIT_INSPECT) == (params->replayed != NULL));
     struct file_audit *a = calloc(1, sizeof(*a));
     if (!a) {
         return ERR_NOMEM;

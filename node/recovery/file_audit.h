@@ -29,8 +29,8 @@ enum file_loss {
 
 enum file_audit_mode {
     AUDIT_INSPECT, /* of a node's own disk: writes nothing */
-    AUDIT_RECORD, /* after rescue_alone: lists the unreadable files for `shoal status` (node/swarm/status/unreadable.h),
-                     gives their missing chunks a reference, and deletes the marks */
+    AUDIT_RECORD,  /* after rescue_store_replay: lists the unreadable files for `shoal status`
+                      (node/swarm/status/unreadable.h),  gives their missing chunks a reference, and deletes the marks */
     AUDIT_RESTORE, /* of a node's own disk: only writes the missing references, also to chunks that it lacks */
     AUDIT_PREVIEW, /* of a combined disk: as AUDIT_GATHER, but copies no chunks */
     AUDIT_GATHER   /* of a combined disk: copies the chunks, repairs the references, and lists the unreadable files */
@@ -44,9 +44,11 @@ struct file_audit_events {
     void *ctx;
 };
 
+struct overlay;
 struct file_audit_params {
     struct disk *disk;
     enum file_audit_mode mode;
+    struct overlay *replayed;    /* for AUDIT_INSPECT: rescue_replayed() */
     struct disk *const *sources; /* only read; none for a node's own disk */
     uint32_t source_count;
     unsigned bits;

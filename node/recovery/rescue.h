@@ -9,13 +9,14 @@
 #include "node/peers/peers.h"
 #include "node/port/disk.h"
 
+struct overlay;
 struct rescue;
 
 struct rescue_params {
     struct disk *disk; /* for exclusive use */
     struct random *random;
     /*
-     * Called on the loop, once for each rescue_new(), rescue_write() and rescue_alone(). Errors: ERR_NOT_FOUND (the
+     * Called on the loop, once for rescue_new() and for each later step that uses the disk. Errors: ERR_NOT_FOUND (the
      * disk holds no node), ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION, or a disk failure.
      */
     void (*done)(void *ctx, int status);
@@ -50,6 +51,18 @@ bool rescue_votes(const struct rescue *r, uint32_t node);
  */
 int rescue_set_address(struct rescue *r, uint32_t node, const char *addr);
 void rescue_write(struct rescue *r); /* stores the changes of rescue_set_address() */
+
+/* ---- entries that only the journal has --------------------------------------------------------------------------- */
+
+/*
+ * After a crash, the state lacks the last entries of the arcs' logs, although they may have been acknowledged. This
+ * applies them in memory, as a start after rescue_alone() would. Fails without calling `done` with ERR_NOMEM.
+ */
+int rescue_replay(struct rescue *r);
+/* The result, to be laid over DISK_META (node/store/overlay.h). */
+struct overlay *rescue_replayed(const struct rescue *r);
+/* Applies the same entries to the disk. Only rescue_alone() commits them, so that must have succeeded. */
+void rescue_store_replay(struct rescue *r);
 
 /* ---- continuing alone -------------------------------------------------------------------------------------------- */
 

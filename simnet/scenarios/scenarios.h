@@ -522,6 +522,7 @@
     X(lost_tree, "lost-tree", "I11, a file system whose tree a rescue has lost refuses every put")                     \
     X(lost_tree_partial, "lost-tree-partial", "I11, a lost tree refuses puts while arcs are down")                     \
     X(rescued_corrupt, "rescued-corrupt", "a rescue from a copy that has lost journal records")                        \
+    X(rescued_report, "rescued-report", "a rescue reports the files that only the journal has")                        \
     X(rescued_cut, "rescued-cut", "power cuts during a rescue")                                                        \
     X(copy_vouched, "copy-vouched", "I9, a moved directory serves without a dead member only after a vouch")           \
     X(copy_joiner, "copy-joiner", "a moved directory, and a member that was admitted but never came up")               \
