@@ -9,6 +9,7 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/swarm/holdings.h"
+#include "simnet/world/disk_space.h"
 #include "simnet/world/stores.h"
 
 #define NODE(n) (1u << (n))
@@ -19,6 +20,9 @@
 #define BITS 3
 #define FILES 12
 #define REPORT_S 4 /* A replica waits for a chunk before it looks for it, and reports once a second. */
+#define EVEN_FILES 400 /* so many that the arcs are about equally large */
+#define EVEN_FILE_BYTES 52000
+#define SMALL_BYTES ((uint64_t)16 << 20)
 
 static struct sim_fixture *found(struct script *s, struct fixture_options options) {
     options.out_after_ms = OUT_AFTER_MS;
@@ -44,6 +48,18 @@ static struct raft_replica row_in(struct sim_fixture *d, uint32_t group, uint32_
 
 static struct raft_replica row_of(struct sim_fixture *d, uint32_t host) {
     return row_in(d, CODED_GROUP, host);
+}
+
+static uint32_t count_groups_with(struct sim_fixture *d, uint32_t voters) {
+    uint32_t groups = 0;
+    for (uint32_t group = 0; group <= 1u << d->stage.swarm.bits; group++) {
+        uint32_t count = 0;
+        for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
+            count += (row_in(d, group, host).flags & RAFT_VOTER) != 0;
+        }
+        groups += count == voters;
+    }
+    return groups;
 }
 
 static void expect_row(struct sim_fixture *d, uint32_t host, uint64_t id, uint8_t flags, const char *when) {
@@ -107,6 +123,34 @@ void scenario_absent_vote(struct script *s) {
     return_to_minority(s, (struct fixture_options){.nodes = 5, .replicas = 5, .witnesses = NODE(4)}, 2);
 }
 
+/* Two small nodes give the root group its quorum, while an arc that fits on neither has none. */
+void scenario_absent_pair(struct script *s) {
+    const struct fixture_options options = {
+        .nodes = 4, .founders = 2, .small_disks = 2, .bits = BITS, .out_after_ms = OUT_AFTER_MS / 2, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    for (int i = 0; i < EVEN_FILES; i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "file%d", i);
+        script_require(s, fixture_put(d, 1, name, EVEN_FILE_BYTES) == 0, "the pair stores a file");
+    }
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t host = 3; host <= 4; host++) {
+        sim_disk_resize(fixture_host(d, host), SMALL_BYTES);
+        fixture_join(d, host, 1);
+        fixture_run_for(d, SETTLE_MS);
+    }
+    script_require(s, count_groups_with(d, 2) > 0, "some arcs have two voters");
+    fixture_crash(d, AWAY, SIM_CRASH_POWER);
+    sim_disk_resize(fixture_host(d, 3), SMALL_BYTES / 4 * 7); /* The placement has three voters everywhere now. */
+    fixture_go_out(d, AWAY);
+    fixture_crash(d, 3, SIM_CRASH_POWER); /* The root group cannot mark the node up now. */
+    fixture_crash(d, 4, SIM_CRASH_POWER);
+    fixture_start(d, AWAY);
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, count_groups_with(d, 1) == 0, "a node loses its vote at its return");
+    fixture_abandon(d);
+}
+
 /* ---- replicas ---------------------------------------------------------------------------------------------------- */
 
 void scenario_absent_replica(struct script *s) {
@@ -135,6 +179,39 @@ void scenario_absent_replica(struct script *s) {
     expect_row(d, AWAY, id, RAFT_VOTER, "when it has space");
     expect_form(&new, AWAY, HOLDING_FULL, "a returned node lacks a newer file");
     fixture_end(d);
+}
+
+static void yield_seat_to_witness(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 4, .layout = "aaaa", .witnesses = NODE(4)});
+    const struct coded_file f = coded_put(d);
+    fixture_go_out(d, AWAY);
+    script_require(s, row_of(d, 4).flags == RAFT_VOTER, "the witness takes the seat");
+    (void)coded_put(d);
+    return_full(d, AWAY);
+    expect_form(&f, AWAY, HOLDING_FULL, "a returned node has deleted the third copy");
+    coded_fill_disk(d, AWAY, false);
+    fixture_run_for(d, SWEPT_MS);
+    fixture_end(d);
+}
+
+/* Two servers leave only one seat to part-time nodes. */
+static void lose_part_time_seat(struct script *s) {
+    struct sim_fixture *d = found(
+        s, (struct fixture_options){.nodes = 5, .replicas = 5, .layout = "aabcd", .part_time = NODE(4) | NODE(5)});
+    const struct coded_file f = coded_put(d);
+    fixture_go_out(d, AWAY);
+    fixture_run_for(d, SWEPT_MS);
+    script_require(s, count_groups_with(d, 3) > 0, "a part-time node loses its seat");
+    expect_form(&f, 4, HOLDING_FULL, "a part-time node has deleted its copy");
+    expect_form(&f, 5, HOLDING_FULL, "a part-time node has deleted its copy");
+    expect_healthy_arcs(d);
+    fixture_end(d);
+}
+
+/* The node that goes out shares its host. */
+void scenario_absent_seat(struct script *s) {
+    lose_part_time_seat(s);
+    yield_seat_to_witness(s);
 }
 
 /* The returned node is full, and the first server then loses a disk. Its third disk must get that seat. */

@@ -548,6 +548,8 @@
     X(host_out, "host-out", "a machine with two nodes that stays away")                                                \
     X(host_out_wide, "host-out-wide", "the same if it holds two of an arc's six replicas")                             \
     X(absent_vote, "absent-vote", "I27, a node without a replacement returns after another has died")                  \
+    X(absent_pair, "absent-pair", "I27, one of two voters is out, and the other nodes have limits")                    \
+    X(absent_seat, "absent-seat", "I25, an absence costs seats that no other copy can take over")                      \
     X(absent_replica, "absent-replica", "I27, the second server returns full, and keeps its replica and its copies")   \
     X(absent_rebuild, "absent-rebuild", "I26, a returned node that is full holds up no rebuild")                       \
     X(absent_join, "absent-join", "I22, a new machine helps a swarm whose returned node is full")                      \

@@ -137,7 +137,7 @@ static bool voters_are_restored(const struct absence_view *view, const struct ar
 
 /* A witness has a seat only while a host or a node is missing. As a learner, it keeps the arc from being coded. */
 static bool is_needed(const struct absence_view *view, const struct arc_roll *roll, const struct member *member) {
-    if (adds_domain(view, &roll->holders, member->node)) {
+    if (roll->holders.count < view->replicas || adds_domain(view, &roll->holders, member->node)) {
         return true;
     }
     if (member->role == MEMBER_WITNESS) {
@@ -187,14 +187,14 @@ static bool goal_survives_more(const struct absence_view *view, const struct arc
     return false;
 }
 
-/* An even number of voters needs as large a quorum as one more. */
+/* An even number of voters needs as large a quorum as one more. A pair can commit a change only if both are back. */
 bool absence_keeps_votes(const struct absence_view *view) {
     const struct arc_roll roll = roll_of(view);
     const unsigned left = roll.serving.count;
     if (roll.out_voters != 1 || roll.voter_count != left + 1) {
         return false;
     }
-    if (left % 2 != 0 || left >= view->replicas) {
+    if ((left > 1 && left % 2 != 0) || left >= view->replicas) {
         return false;
     }
     return serve_as_placed(view, &roll) && !goal_survives_more(view, &roll);
