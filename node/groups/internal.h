@@ -945,16 +945,6 @@ bool roles_may_arrive(const struct replica *r, uint32_t node);
 /* Removes the witnesses from the new voters, unless the others are a majority or there are no others. */
 void roles_drop_witnesses(const struct groups *g, struct raft_config *joint);
 
-/* substitute.c: replicas on nodes outside the placement, while the assigned node is unreachable or still filling */
-/* Returns a draining voter, or else one that is out or gone, or NULL. */
-const struct raft_replica *substitute_leaver(const struct groups *g, const struct raft_config *config);
-bool substitute_fits(const struct groups *g, const struct raft_config *config, uint32_t node);
-uint32_t substitute_choose(const struct replica *r, const struct raft_config *config); /* Returns 0 if no node fits. */
-/* Returns a survivor that should become a learner, because a lost copy would otherwise wait for a newcomer, or 0. */
-uint32_t substitute_for_newcomer(const struct replica *r, const struct raft_config *config);
-/* Returns whether a learner outside the placement should continue, because it restores a lost copy. */
-bool substitute_restores(const struct replica *r, const struct raft_config *config, uint32_t node);
-
 /* reconcile.c: the leader moves its group toward the placement */
 void reconcile_fire(struct timer *timer);
 /* Returns whether the group cannot tolerate the loss of a voter. Its repair is then not throttled. */

@@ -1,11 +1,13 @@
 /* Scenarios about the arcs that a small node takes and keeps (node/swarm/SPACE.md). */
 #include <stdio.h>
 
+#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/store/disk_budget.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
+#include "simnet/swarm/holdings.h"
 #include "simnet/world/disk_space.h"
 
 #define BITS 4
@@ -214,6 +216,7 @@ void scenario_limit_void(struct script *s) {
     if (!s->failed) {
         const struct node *node = swarm_node(&d->stage.swarm, 2)->node;
         struct command command = {.kind = COMMAND_MEMBER_SET, .u.member = *members_find(node_members(node), 2)};
+        command.u.member.changed = 0;
         command.u.member.fit.is_limited = true;
         command.u.member.fit.arcs_max = ARCS / 2;
         groups_command(node_groups(node), GROUPS_ROOT, &command, SETTLE_MS, limit_committed, is_committed);
@@ -222,4 +225,45 @@ void scenario_limit_void(struct script *s) {
         script_expect(s, count_votes(d, 2) == ARCS, "an arc has lost its second copy");
     }
     enlarge_and_end(d);
+}
+
+/* Nodes 2 and 3 share a host. Node 2 has been too full for the file, and the weights prefer node 4 to node 3. */
+void scenario_limit_last_copy(struct script *s) {
+    const struct fixture_options options = {.nodes = 4, .founders = 3, .layout = "abba", .bits = 2, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    struct coded_file files[FILES / 8];
+    sim_disk_resize(fixture_host(d, 3), SMALL_BYTES);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_start(d, 3);
+    fixture_run_for(d, SETTLE_MS);
+    coded_fill_disk(d, 2, true);
+    for (size_t i = 0; i < COUNT_OF(files); i++) {
+        files[i] = coded_put(d);
+    }
+    fixture_run_for(d, RARE_LOOKS_MS);
+    script_require(s, holdings_form(&d->stage.swarm, 2, &files[0].digest) == HOLDING_NONE, "node 2 lacks a chunk");
+    fixture_join(d, 4, 1);
+    fixture_run_for(d, SETTLE_MS);
+    for (size_t i = 0; i < COUNT_OF(files) && !s->failed; i++) {
+        script_expect(s, holdings_form(&d->stage.swarm, 3, &files[i].digest) == HOLDING_FULL,
+                      "the only copy on the second host is deleted");
+    }
+    coded_fill_disk(d, 2, false);
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, !fixture_info(d, 3, CODED_GROUP).here, "the arc does not move once node 2 has its chunks");
+    fixture_end(d);
+}
+
+void scenario_limit_new_witness(struct script *s) {
+    const struct fixture_options options = {
+        .nodes = 4, .founders = 3, .part_time = 1 << 3, .witnesses = 1 << 4, .bits = BITS, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    coded_fill_disk(d, 2, true);
+    script_require(s, fill(d, FILES / 8, 0) == 0, "two voters store the files");
+    join_with(d, 4, 8 * SMALL_BYTES);
+    script_expect(s, count_votes(d, 3) == ARCS, "new files have only one voter that keeps them");
+    coded_fill_disk(d, 2, false);
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, count_votes(d, 4) == ARCS, "the witness gets no vote once the server has space");
+    fixture_end(d);
 }

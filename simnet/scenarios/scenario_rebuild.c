@@ -11,6 +11,7 @@
 #include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
+#include "simnet/world/disk_space.h"
 #include "simnet/world/driver.h"
 #include "simnet/world/stores.h"
 
@@ -252,6 +253,61 @@ void scenario_rebuild_overtakes(struct script *s) {
 
 void scenario_rebuild_overtakes_older(struct script *s) {
     check_overtaking(s, feature_version(FEATURE_REAL_SPACE) - 1);
+}
+
+static uint32_t count_votes(struct sim_fixture *d, uint32_t host) {
+    uint32_t count = 0;
+    for (uint32_t group = 1; group < group_count(d); group++) {
+        count += votes(d, host, group);
+    }
+    return count;
+}
+
+enum shortage { AFTER_LOSS, AFTER_HIGHER_COUNT };
+
+/* A node cannot lower its limit, as when that would give up other arcs; rare looks stand for this. The last node is too
+ * small for a share, but has the space for these arcs. */
+static void check_bypass(struct script *s, enum shortage shortage) {
+    const uint32_t spare = shortage == AFTER_LOSS ? 5 : 4, lost = 4;
+    const struct fixture_options options = {
+        .nodes = spare, .founders = spare - 1, .bits = 3, .replicas = shortage == AFTER_LOSS ? 3 : 2, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    put_files(d, "file", 100, CHUNKY);
+    sim_disk_resize(fixture_host(d, spare), 32 * MIB);
+    join_slowly(d, spare, 0);
+    fixture_run_for(d, SOON_MS);
+    const uint32_t cramped = count_votes(d, 2) < count_votes(d, 3) ? 2 : 3;
+    d->stage.swarm.look_every_ms = NEVER_OUT_MS;
+    fixture_crash(d, cramped, SIM_CRASH_POWER);
+    fixture_start(d, cramped);
+    script_require(s, fixture_ready(d, cramped, SOON_MS), "the node restarts");
+    limit_repair(d, cramped, CHUNKY);
+
+    if (shortage == AFTER_LOSS) {
+        fixture_crash(d, lost, SIM_CRASH_POWER);
+        fixture_run_for(d, OUT_MS);
+        swarm_node(&d->stage.swarm, lost)->left = true;
+        script_require(s, fixture_member(d, 1, CLIENT_DISMISS, number_of(d, lost), false) == 0, "a node is removed");
+    } else {
+        script_require(s, fixture_replicas(d, 1, 3) == 0, "the replica count rises");
+    }
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, cramped), RESERVE + MIB + MIB / 16);
+    fixture_run_for(d, SOON_MS);
+    for (uint32_t group = 1; group < group_count(d); group++) {
+        script_expect(s, votes(d, cramped, group) || votes(d, spare, group), "a small node holds up a rebuild");
+    }
+    script_require(s, count_votes(d, cramped) < group_count(d) - 1, "some arcs do not fit");
+
+    d->stage.swarm.look_every_ms = 0;
+    sim_disk_fill(fixture_host(d, cramped), SIM_DISK_EMPTY);
+    fixture_crash(d, cramped, SIM_CRASH_POWER);
+    fixture_end(d);
+}
+
+void scenario_rebuild_bypasses(struct script *s) {
+    check_bypass(s, AFTER_LOSS);
+    check_bypass(s, AFTER_HIGHER_COUNT);
 }
 
 /* A window holds eight references of a group, which has about twenty-five. */

@@ -153,6 +153,7 @@
     X(rebuild_space, "rebuild-space", "the rebuild of a lost host leaves space for writes, and status warns first")    \
     X(rebuild_overtakes, "rebuild-overtakes", "a learner without space must not block the repair of a lost copy")      \
     X(rebuild_overtakes_older, "rebuild-overtakes-older", "the same with a protocol that has no limits")               \
+    X(rebuild_bypasses, "rebuild-bypasses", "I26, a node outside the placement takes an arc that does not fit")        \
     X(rebuild_order, "rebuild-order", "arcs that have lost a copy overtake those that only move")                      \
     X(rebuild_order_audits, "rebuild-order-audits", "the same if repair can track few of the missing chunks")          \
     X(rebuild_windows, "rebuild-windows", "I6, a new replica votes only after the last window of its audit")           \
@@ -577,6 +578,8 @@
     X(limit_unused, "limit-unused", "a full node reports its space, although the node with space has no arc")          \
     X(limit_weight, "limit-weight", "I25, other programs fill the only disk of a zone")                                \
     X(limit_void, "limit-void", "I25, an older release sets a limit that would cost copies")                           \
+    X(limit_last_copy, "limit-last-copy", "I25, a full voter that lacks a chunk does not stand for its host")          \
+    X(limit_new_witness, "limit-new-witness", "I22, a witness replaces no voter with space beside a full one")         \
     X(advice_dead_host, "advice-dead-host", "I27, a server that is out beside a witness degrades the swarm")           \
     X(advice_full_servers, "advice-full-servers", "two full servers and a witness get the nodes that they need")       \
     X(advice_second_host, "advice-second-host", "I25, no advice makes the only second host or zone a witness")         \

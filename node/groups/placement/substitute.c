@@ -1,11 +1,16 @@
-/* Chooses a node outside the placement for a replica, which moves on to the assigned node later. There are two causes:
+/* Chooses a node outside the placement for a replica, which moves on to the assigned node later. There are three
+ * causes:
  *
  * - The assigned node is unreachable, and a node drains. The substitute holds the replica until that node returns or is
  *   marked out. For a part-time node that takes days, so the replica of a lost node then gets a substitute too.
  * - The assigned node is a newcomer, and a voter is lost. A replacement is assigned all arcs of its predecessor, and
- * one disk would take many times as long as all survivors together. */
-#include "node/groups/internal.h"
+ *   one disk would take many times as long as all survivors together.
+ * - The assigned node lacks the space, and a copy is missing. Its limit cannot always help, because a limit counts
+ *   arcs of the mean size, and gives up the last ones first. */
+#include "node/groups/placement/substitute_internal.h"
+
 #include "node/groups/placement/rebuild_space.h"
+#include "node/groups/placement/voter_plan_internal.h"
 
 #define SAMPLE_ARCS 64 /* Every step of a move tests for newcomers, so it cannot visit all arcs. */
 
@@ -64,18 +69,20 @@ bool substitute_fits(const struct groups *g, const struct raft_config *config, u
 static bool relieves(const struct replica *r, const struct raft_config *config, const struct member *member,
                      const struct member *newcomer) {
     const struct groups *g = r->groups;
-    if (groups_places(g, r->group, member->node)) {
-        return false;
-    }
-    if (member->fit.is_limited || rebuild_space_is_short_at(g, member->node)) {
+    if (groups_places(g, r->group, member->node) || member->fit.is_limited) {
         return false;
     }
     return count_neighbours(g, config, member).in_zone <= count_neighbours(g, config, newcomer).in_zone;
 }
 
+struct substitute_demands {
+    bool has_space;
+    const struct member *newcomer; /* the node that a candidate would relieve, or NULL */
+};
+
 /* Among the candidates in the least used zones, each group draws one with a probability in proportion to its space
- * (weighted reservoir sampling). `newcomer` is the node that the candidates would relieve, or NULL. */
-static uint32_t draw(const struct replica *r, const struct raft_config *config, const struct member *newcomer) {
+ * (weighted reservoir sampling). */
+static uint32_t draw(const struct replica *r, const struct raft_config *config, struct substitute_demands demands) {
     const struct groups *g = r->groups;
     uint32_t chosen = 0;
     uint32_t fewest = UINT32_MAX;
@@ -85,7 +92,10 @@ static uint32_t draw(const struct replica *r, const struct raft_config *config, 
         if (raft_config_find_node(config, member->node) || !substitute_fits(g, config, member->node)) {
             continue;
         }
-        if (newcomer && !relieves(r, config, member, newcomer)) {
+        if (demands.has_space && rebuild_space_is_short_at(g, member->node)) {
+            continue;
+        }
+        if (demands.newcomer && !relieves(r, config, member, demands.newcomer)) {
             continue;
         }
         uint32_t in_zone = count_neighbours(g, config, member).in_zone;
@@ -106,7 +116,7 @@ static uint32_t draw(const struct replica *r, const struct raft_config *config, 
 }
 
 uint32_t substitute_choose(const struct replica *r, const struct raft_config *config) {
-    return draw(r, config, NULL);
+    return draw(r, config, (struct substitute_demands){0});
 }
 
 /* ---- restoring a lost copy before a newcomer has filled ---- */
@@ -176,9 +186,50 @@ uint32_t substitute_for_newcomer(const struct replica *r, const struct raft_conf
     if (!newcomer) {
         return 0;
     }
-    return draw(r, config, newcomer);
+    return draw(r, config, (struct substitute_demands){.has_space = true, .newcomer = newcomer});
+}
+
+/* ---- restoring a copy that does not fit on its node ---- */
+
+static bool is_steady(const struct groups *g, uint32_t node) {
+    return groups_member_role(g, node) == MEMBER_STEADY;
+}
+
+static unsigned count_steady_copies(const struct groups *g, const struct raft_config *config) {
+    unsigned count = 0;
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        const enum member_state state = groups_member_state(g, row->node);
+        const bool is_lost = state == MEMBER_OUT || state == MEMBER_GONE;
+        count += (row->flags & RAFT_VOTER) && is_steady(g, row->node) && !is_lost;
+    }
+    return count;
+}
+
+/* Whether the group lacks a steady voter, and each node of the placement that could become one lacks the space. */
+static bool awaits_space(const struct replica *r, const struct raft_config *config) {
+    const struct groups *g = r->groups;
+    const struct goal goal = goal_of(r);
+    unsigned wanted = 0;
+    for (const uint32_t *node = goal.nodes; node < goal.nodes + goal.count; node++) {
+        const struct raft_replica *row = raft_config_find_node(config, *node);
+        const bool votes = row && (row->flags & RAFT_VOTER);
+        if (is_steady(g, *node) && !votes && !rebuild_space_is_short_at(g, *node)) {
+            return false;
+        }
+        wanted += is_steady(g, *node);
+    }
+    const bool has_seat = plan_count_voters(config) < goal.count || awaits_restoring(r, config);
+    return has_seat && count_steady_copies(g, config) < wanted;
+}
+
+/* A configuration without a free row would drop a kept replica (absence.c). */
+uint32_t substitute_for_cramped(const struct replica *r, const struct raft_config *config) {
+    if (config->count + 1 >= RAFT_REPLICAS_MAX || !awaits_space(r, config)) {
+        return 0;
+    }
+    return draw(r, config, (struct substitute_demands){.has_space = true});
 }
 
 bool substitute_restores(const struct replica *r, const struct raft_config *config, uint32_t node) {
-    return awaits_restoring(r, config) && substitute_fits(r->groups, config, node);
+    return (awaits_restoring(r, config) || awaits_space(r, config)) && substitute_fits(r->groups, config, node);
 }

@@ -3,8 +3,10 @@
 
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/placement/absence.h"
 #include "node/groups/placement/guards_internal.h"
+#include "node/groups/placement/substitute_internal.h"
 
 struct goal goal_of(const struct replica *r) {
     struct goal goal = {0};
@@ -237,6 +239,64 @@ bool plan_must_be_direct(const struct replica *r, const struct raft_config *conf
     }
     const struct raft_config joint = plan_removal(r, config, extra->id);
     return !domain_guard_may_enter(r, &joint);
+}
+
+/* ---- full voters ------------------------------------------------------------------------------------------------- */
+
+struct copy_holders {
+    uint32_t nodes[RAFT_REPLICAS_MAX];
+    unsigned count;
+};
+
+static unsigned count_domains(const struct replica *r, const struct copy_holders *holders, enum domain_kind kind) {
+    const struct arc_nodes nodes = {.voters = holders->nodes, .voter_count = holders->count};
+    return strength_of(r->groups->members, nodes).copies[kind];
+}
+
+bool plan_relies_on_full(const struct replica *r, const struct raft_config *joint) {
+    struct copy_holders before = {0}, after = {0}, with_full = {0};
+    for (const struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {
+        const bool voted = row->flags & RAFT_VOTER_OLD;
+        if (row->flags == RAFT_LEARNER || groups_member_state(r->groups, row->node) != MEMBER_UP) {
+            continue;
+        }
+        if (row->flags == RAFT_VOTER_OLD) {
+            before.nodes[before.count++] = row->node;
+            continue;
+        }
+        with_full.nodes[with_full.count++] = row->node;
+        if (voted && (row->flags & RAFT_VOTER) && plan_is_full(r->groups, row->node)) {
+            continue;
+        }
+        after.nodes[after.count++] = row->node;
+        if (voted) {
+            before.nodes[before.count++] = row->node;
+        }
+    }
+    for (enum domain_kind kind = DOMAIN_HOST; kind <= DOMAIN_ZONE; kind++) {
+        if (count_domains(r, &after, kind) < MIN(count_domains(r, &before, kind), count_domains(r, &with_full, kind))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool plan_overloads_witness(const struct replica *r, const struct raft_replica *learner,
+                            const struct raft_replica *leaving) {
+    const struct groups *g = r->groups;
+    const struct raft_config *config = raft_config(r->raft);
+    if (!leaving || !groups_is_witness(g, learner->node)) {
+        return false;
+    }
+    if (groups_is_witness(g, leaving->node) || plan_is_full(g, leaving->node)) {
+        return false;
+    }
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if ((row->flags & RAFT_VOTER) && plan_is_full(g, row->node)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- members that are or were out (I27) -------------------------------------------------------------------------- */

@@ -25,6 +25,11 @@ struct raft_config plan_promotion(const struct replica *r, const struct raft_con
                                   const struct raft_replica *learner);
 struct raft_config plan_removal(const struct replica *r, const struct raft_config *now, uint64_t leaving);
 struct raft_config plan_direct(const struct replica *r, const struct raft_config *now, const struct goal *goal);
+/* Whether a voter that could stay leaves its host or zone to full voters, which may lack chunks (I25). */
+bool plan_relies_on_full(const struct replica *r, const struct raft_config *joint);
+/* Whether `learner` is a witness that would stand in for a full voter, in place of one that has space. */
+bool plan_overloads_witness(const struct replica *r, const struct raft_replica *learner,
+                            const struct raft_replica *leaving /* or NULL */);
 bool plan_must_be_direct(const struct replica *r, const struct raft_config *config, const struct goal *goal);
 
 /* The rules of absence.h, for this replica's group. */
