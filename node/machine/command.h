@@ -345,7 +345,7 @@ struct command {
             uint32_t node; /* The member whose row stores the change. */
             uint32_t count;
         } replicas;
-        struct member member;
+        struct member member; /* Unless its `changed` is 0, it applies only to the table of that epoch. */
         struct {
             uint32_t node;
             uint64_t seen; /* `changed` of the row on which the request is based. */

@@ -1,9 +1,10 @@
-/* Machines of any size and role join, leave and return, while clients and other programs fill their disks (I22, I25,
- * I27). */
+/* Machines of any size and role join, leave and return, while clients and other programs fill their disks, and
+ * file systems shrink and grow (I22, I25, I27). */
 #include <inttypes.h>
 #include <string.h>
 
 #include "crypto/count_of.h"
+#include "crypto/minmax.h"
 #include "node/base/time_units.h"
 #include "node/store/disk_budget.h"
 #include "simnet/disasters/spread_internal.h"
@@ -52,11 +53,15 @@ static void fill_with_other_files(struct disaster *d, uint32_t host) {
     sim_disk_fill(h, disk_budget_reserve(sim_disk_size_bytes(h)) + left);
 }
 
-static void draw_machine(struct disaster *d, uint32_t host) {
+static uint64_t draw_disk_bytes(struct disaster *d) {
     static const unsigned ratios[] = {1, 1, 1, 2, 4, 16, DISK_RATIO_MAX, DISK_RATIO_MAX};
+    return DISK_MIN * ratios[prng_below(&d->prng, COUNT_OF(ratios))];
+}
+
+static void draw_machine(struct disaster *d, uint32_t host) {
     struct swarm_node *n = swarm_node(&d->stage.swarm, host);
     const bool is_server = host == 1 && !one_in(d, 4);
-    const uint64_t size = DISK_MIN * (is_server ? DISK_RATIO_MAX : ratios[prng_below(&d->prng, COUNT_OF(ratios))]);
+    const uint64_t size = is_server ? DISK_RATIO_MAX * DISK_MIN : draw_disk_bytes(d);
     sim_disk_resize(n->host, size);
     if (host > 1 && one_in(d, 3)) {
         n->role = one_in(d, 2) ? MEMBER_PART_TIME : MEMBER_WITNESS;
@@ -187,9 +192,43 @@ static bool change_other_files(struct disaster *d) {
     return console_wait(d, REACTION_SECONDS);
 }
 
+/* A dataset of a shared pool is as large as its files and the pool's free space. */
+static void draw_size(struct disaster *d, uint32_t host) {
+    struct sim_host *h = sim_host(d->stage.swarm.sim, host);
+    sim_disk_fill(h, SIM_DISK_EMPTY);
+    const uint64_t used = sim_disk_size_bytes(h) - sim_disk_free_bytes(h);
+    const uint64_t drawn = draw_disk_bytes(d);
+    const uint64_t size = MIN(MAX(drawn, used + DISK_MIN / 2), DISK_RATIO_MAX * DISK_MIN);
+    console_log(d, "host %" PRIu32 " restarts with %" PRIu64 " MiB", host, size / MIB);
+    sim_disk_resize(h, size);
+}
+
+/* One host restarts, or all of them at once. */
+static bool resize_disks(struct disaster *d) {
+    const uint32_t only = one_in(d, 3) ? 0 : console_host(d);
+    for (uint32_t host = 1; host <= d->stage.founders; host++) {
+        struct sim_host *h = sim_host(d->stage.swarm.sim, host);
+        if (sim_host_up(h) && (only == 0 || host == only)) {
+            draw_size(d, host);
+            sim_host_crash(h, SIM_CRASH_POWER);
+            sim_host_start(h);
+        }
+    }
+    return console_wait(d, REACTION_SECONDS);
+}
+
 static bool take_step(struct disaster *d, struct chunk_spreads *spreads) {
-    static bool (*const steps[])(struct disaster *) = {
-        join, join, join, join, store_burst, store_burst, store_burst, drain, leave_and_return, change_other_files};
+    static bool (*const steps[])(struct disaster *) = {join,
+                                                       join,
+                                                       join,
+                                                       join,
+                                                       store_burst,
+                                                       store_burst,
+                                                       store_burst,
+                                                       drain,
+                                                       leave_and_return,
+                                                       change_other_files,
+                                                       resize_disks};
     bool (*const step)(struct disaster *) = steps[prng_below(&d->prng, COUNT_OF(steps))];
     const unsigned voters = household_redundancy(d, false).voters;
     spread_record(d, spreads);

@@ -67,6 +67,9 @@ void fault_end(struct plan_fault *f) {
     if (f->kind == PLAN_FULL_DISK) {
         fault_end_full(f);
     }
+    if (f->kind == PLAN_SHRINK) {
+        fault_end_shrink(f);
+    }
     if (f->kind == PLAN_NAT) {
         fault_end_nat(f);
     }

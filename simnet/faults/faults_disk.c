@@ -18,7 +18,8 @@
 #define FAULT_COLD_PAGES_MAX 4096
 #define FAULT_INLINE 32768
 #define FAULT_ROT_MAX 8 /* Most chunks that one fault corrupts. */
-#define FAULT_LEVELS 4  /* The levels of disk_budget.h at which chunks, file growth, names and logs stop. */
+#define FAULT_HALVINGS_MAX 2
+#define FAULT_LEVELS 4 /* The levels of disk_budget.h at which chunks, file growth, names and logs stop. */
 #define FAULT_TO_THE_LAST 150000
 #define FAULT_BY_OTHERS 700000
 #define FAULT_PINNED 300000
@@ -233,6 +234,21 @@ void begin_full_disk(struct plan_fault *f) {
     }
     plan_describe(f, by_others ? ", others leave %" PRIu64 " bytes" : ", %" PRIu64 " bytes more are allowed", left);
     plan_describe(f, "%s%s", pinned ? ", a reader pins freed pages" : "", no_holes ? ", no holes" : "");
+}
+
+/* The neighbours of a ZFS dataset have grown. Only the fault FULL_DISK leaves a node without space. */
+void begin_shrink(struct plan_fault *f) {
+    struct sim_host *h = plan_host(f->plan, f->host);
+    const uint64_t size = f->plan->swarm->capacity >> prng_range(&f->prng, 1, FAULT_HALVINGS_MAX);
+    plan_crash(f, f->host, SIM_CRASH_POWER, (f->until_us - sim_now_us(fault_sim(f))) / 4);
+    if (sim_disk_size_bytes(h) - sim_disk_free_bytes(h) < size / 2) {
+        plan_describe(f, ", with %" PRIu64 " MiB", size >> 20);
+        sim_disk_resize(h, size);
+    }
+}
+
+void fault_end_shrink(struct plan_fault *f) {
+    sim_disk_resize(plan_host(f->plan, f->host), f->plan->swarm->capacity);
 }
 
 static bool has_full_disk(const struct plan *p, uint32_t host) {

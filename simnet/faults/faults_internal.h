@@ -24,6 +24,7 @@ void fault_set_links(struct plan *p);
 void fault_set_pace(struct plan *p);
 void fault_set_syncs(struct plan *p);
 void fault_set_speed(struct plan *p);
+void fault_end_shrink(struct plan_fault *f);
 void fault_end_full(struct plan_fault *f);
 void fault_set_misreads(struct plan *p, uint32_t host);
 void fault_end_parts(struct plan_fault *f);

@@ -72,6 +72,7 @@
     X(FORWARDER, forwarder, "forwarder", 4)          /* a host that is to pass on a chunk dies or becomes slow */ \
     X(STOP, stop, "stop", 5)                         /* a node gets SIGTERM */                                    \
     X(RANGE_HOLDER, range_holder, "range-holder", 9) /* a host that is to supply a range is corrupt or dies */    \
+    X(SHRINK, shrink, "shrink", 3)                   /* a node restarts on a smaller file system */               \
     X(SLOW_SYNCS, slow_syncs, "slow-syncs", 4)       /* each commit takes up to seconds */                        \
     X(COLD_STATE, cold_state, "cold-state", 3)       /* the state leaves the page cache, also at later starts */  \
     X(PAUSED_DISKS, paused_disks, "paused-disks", 3) /* a shared storage pauses all disks together, repeatedly */

@@ -580,6 +580,11 @@
     X(limit_void, "limit-void", "I25, an older release sets a limit that would cost copies")                           \
     X(limit_last_copy, "limit-last-copy", "I25, a full voter that lacks a chunk does not stand for its host")          \
     X(limit_new_witness, "limit-new-witness", "I22, a witness replaces no voter with space beside a full one")         \
+    X(weight_shrinks, "weight-shrinks", "I25, the only disk of a zone is smaller after a restart")                     \
+    X(weight_host, "weight-host", "I25, the same for a host, and other disks grow")                                    \
+    X(weight_together, "weight-together", "I25, several disks are larger after one power cut")                         \
+    X(weight_absence, "weight-absence", "I25, disks grow while the only node of a zone is out")                        \
+    X(weight_operator, "weight-operator", "a capacity that an operator sets is obeyed, but no shortage of space")      \
     X(advice_dead_host, "advice-dead-host", "I27, a server that is out beside a witness degrades the swarm")           \
     X(advice_full_servers, "advice-full-servers", "two full servers and a witness get the nodes that they need")       \
     X(advice_second_host, "advice-second-host", "I25, no advice makes the only second host or zone a witness")         \

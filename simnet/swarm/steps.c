@@ -4,6 +4,8 @@
 
 #include "crypto/minmax.h"
 
+#define OBEY_US (3 * (uint64_t)SIM_SECOND)
+
 struct labelled_voters {
     const struct member *rows[RAFT_REPLICAS_MAX];
     unsigned count;
@@ -62,8 +64,9 @@ static bool has_feature(const struct node *node, enum feature feature) {
 
 /* ---- automatic steps (I25) ---- */
 
-/* Covers what operators and upgrades change. It omits the changes that the nodes make themselves: reports of their free
- * space, and going out and returning. Older protocols treat those two as a removal and a join. */
+/* Covers what operators and upgrades change. It omits the changes that the nodes make themselves: reports of their
+ * capacity and their free space, and going out and returning. Older protocols treat those two as a removal and a join.
+ */
 static uint64_t hash_settings(const struct node *node) {
     const struct members *table = node_members(node);
     const bool has_absences = has_feature(node, FEATURE_ABSENCES);
@@ -71,12 +74,25 @@ static uint64_t hash_settings(const struct node *node) {
     for (size_t i = 0; i < members_count(table); i++) {
         const struct member *row = members_at(table, i);
         const enum member_state state = has_absences && row->state == MEMBER_OUT ? MEMBER_UP : row->state;
-        const uint64_t numbers[] = {state, row->role, row->capacity, row->replicas.epoch, row->tight_bounds};
+        const uint64_t numbers[] = {state, row->role, row->allowed, row->replicas.epoch, row->tight_bounds};
         hash = sim_fold(hash, numbers, sizeof(numbers));
         hash = sim_fold(hash, row->host, strlen(row->host) + 1);
         hash = sim_fold(hash, row->zone, strlen(row->zone) + 1);
     }
     return hash;
+}
+
+/* A node follows an operator's capacity with reports of its own, which are no automatic steps. */
+static bool follows_allowance(const struct swarm *w, const struct members *table, struct group_steps *steps) {
+    uint64_t allowed = 0;
+    for (size_t i = 0; i < members_count(table); i++) {
+        allowed += members_at(table, i)->allowed;
+    }
+    if (allowed != steps->allowed_bytes) {
+        steps->allowed_bytes = allowed;
+        steps->obeys_until_us = sim_now_us(w->sim) + OBEY_US;
+    }
+    return sim_now_us(w->sim) < steps->obeys_until_us;
 }
 
 static bool has_absence(const struct node *node) {
@@ -180,7 +196,7 @@ void steps_observe(struct swarm *w, uint32_t host, uint32_t group, const struct 
         steps->follows_absence = true;
         return;
     }
-    if (!has_reached(node, group, config) || !knows_members(table, config)) {
+    if (follows_allowance(w, table, steps) || !has_reached(node, group, config) || !knows_members(table, config)) {
         return;
     }
     const struct labelled_voters voters = with_flags(table, config, RAFT_VOTER);

@@ -20,6 +20,8 @@ struct group_steps {
     bool follows_absence;                /* A member has been out since the group last was at its placement. */
     uint64_t holders[RAFT_REPLICAS_MAX]; /* The replicas that have received the arc's data. */
     unsigned holder_count;
+    uint64_t allowed_bytes;  /* The sum of the capacities that operators have set. */
+    uint64_t obeys_until_us; /* The nodes may still be following its last change. */
 };
 
 /* Call it periodically while `host` leads the group with `config`. */

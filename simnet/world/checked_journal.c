@@ -350,6 +350,10 @@ uint64_t checked_journal_allocated_bytes(const struct store *s) {
     return ((const struct checked_journal *)s)->allocated_bytes;
 }
 
+void checked_journal_set_segment_bytes(struct store *s, uint32_t segment_bytes) {
+    ((struct checked_journal *)s)->segment_bytes = segment_bytes;
+}
+
 void checked_journal_set_free_bytes(struct store *s, uint64_t bytes) {
     sectors_set_free_bytes(((struct checked_journal *)s)->sectors, bytes);
 }

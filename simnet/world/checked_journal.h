@@ -14,6 +14,7 @@
 #include "node/store/store.h"
 
 struct store *checked_journal_open(uint64_t seed, uint32_t segment_bytes);
+void checked_journal_set_segment_bytes(struct store *s, uint32_t segment_bytes); /* from the next recovery on */
 struct store *checked_journal_copy(const struct store *s);
 
 uint64_t checked_journal_allocated_bytes(const struct store *s);

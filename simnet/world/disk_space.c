@@ -190,6 +190,8 @@ void sim_disk_resize(struct sim_host *h, uint64_t size_bytes) {
     h->size_bytes = size_bytes;
     if (h->boots == 0) {
         sim_stores_reset(h); /* The size of the journal's files depends on it. */
+    } else {
+        sim_stores_follow_size(h);
     }
 }
 

@@ -219,6 +219,7 @@ struct txn *sim_disk_open_txn(const struct sim_host *h, enum disk_env env);
 uint64_t sim_disk_viewed_bytes(const struct sim_host *h, enum disk_env env);
 
 /* Gives the host empty stores (stores.c). */
+void sim_stores_follow_size(struct sim_host *h); /* A node sizes its journal's files at each start. */
 void sim_stores_reset(struct sim_host *h);
 void sim_stores_allow(struct sim_host *h, enum span_layout layout); /* Only a span has layouts. */
 /* Whether the store is one of store_open_span(). */

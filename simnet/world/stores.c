@@ -164,6 +164,10 @@ void sim_use_lmdb(struct sim *s) {
     reset_all(s);
 }
 
+void sim_stores_follow_size(struct sim_host *h) {
+    checked_journal_set_segment_bytes(h->stores[DISK_LOG], segment_bytes(h));
+}
+
 void sim_use_segments(struct sim *s, uint32_t bytes) {
     s->segment_bytes = bytes;
     reset_all(s);

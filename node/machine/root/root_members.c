@@ -162,6 +162,10 @@ static int set_known(struct apply_context *context, const struct command *comman
     if (member_fields_equal(&current, &row)) {
         return 0;
     }
+    if (row.changed != 0 && row.changed != root->epoch) {
+        result->status = ERR_STALE;
+        return 0;
+    }
     TRY(machine_member_put(context, root, &row));
     result->epoch = root->epoch;
     return 0;

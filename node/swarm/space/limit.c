@@ -27,20 +27,10 @@ static struct arc_strength strength_to_keep(const struct roster *r, uint32_t arc
     return strength_min(strength_of(r->members, present), strength_of(r->members, placed));
 }
 
-/* A kept learner is dropped once the voters are as strong as the placement without limits (I27). */
-static bool endangers_kept_replica(const struct roster *r, const struct placement *trial, uint32_t arc) {
-    if (!survey_is_kept(r, arc)) {
-        return false;
-    }
-    return !strength_reaches(strength_of(r->members, placement_without_limits(trial, arc)),
-                             strength_of(r->members, placement_without_limits(r->placement, arc)));
-}
-
 static bool keeps_every_arc(const struct space_survey *s, const struct placement *trial) {
     for (uint32_t arc = 0; arc < s->arcs; arc++) {
         const struct arc_strength strength = strength_of(s->roster->members, placement_nodes(trial, arc));
-        if (!strength_reaches(strength, strength_to_keep(s->roster, arc)) ||
-            endangers_kept_replica(s->roster, trial, arc)) {
+        if (!strength_reaches(strength, strength_to_keep(s->roster, arc))) {
             return false;
         }
     }
@@ -139,13 +129,32 @@ bool limit_may_rise(struct space_survey *s, uint64_t arcs) {
     return is_safe_trial(s);
 }
 
-/* Nodes that fill up together also report together, so the change must be safe with their reports too. */
-bool limit_allows_space(struct space_survey *s, uint64_t space) {
+static struct placement *place_whole(const struct space_survey *s) {
+    const uint32_t replicas = table_replicas(s->roster).count;
+    return survey_place(s, (struct swarm_layout){.replicas = replicas, .is_trial = true, .is_whole = true});
+}
+
+/* The present placement can be weaker than the replicas. A group ignores a limit that would weaken it, and keeps the
+ * copy of a member that is or was out (I27). Both last only while the weights would give the arc that strength. */
+static bool keeps_whole_placement(const struct space_survey *s, const struct placement *before) {
     const struct roster *r = s->roster;
-    begin_trial(s)->space = space;
-    if (!is_safe_trial(s)) {
+    struct placement *after = place_whole(s);
+    if (!after) {
         return false;
     }
+    bool keeps = true;
+    for (uint32_t arc = 0; arc < s->arcs && keeps; arc++) {
+        const struct arc_nodes placed = placement_nodes(before, arc);
+        keeps = survey_is_arriving(r, arc, placed) ||
+                strength_reaches(strength_of(r->members, placement_nodes(after, arc)), strength_of(r->members, placed));
+    }
+    keeps = keeps || is_gain(weakest_of(s, after), weakest_of(s, before));
+    placement_free(after);
+    return keeps;
+}
+
+static void anticipate_own_zone(struct space_survey *s) {
+    const struct roster *r = s->roster;
     for (size_t i = 0; i < members_count(r->members); i++) {
         struct member row = *members_at(r->members, i);
         if (row.node != r->swarm.self && !groups_zones_differ(r->params.groups, row.node, r->swarm.self)) {
@@ -153,6 +162,19 @@ bool limit_allows_space(struct space_survey *s, uint64_t space) {
             s->nodes[row.node].trial = row.fit;
         }
     }
+}
+
+/* Nodes that fill up together also report together, so the change must be safe with their reports too. */
+bool limit_allows_space(struct space_survey *s, uint64_t space) {
+    struct member_fit *own = begin_trial(s);
+    struct placement *whole = place_whole(s);
+    own->space = space;
+    const bool is_safe_alone = whole && keeps_whole_placement(s, whole) && is_safe_trial(s);
+    placement_free(whole);
+    if (!is_safe_alone) {
+        return false;
+    }
+    anticipate_own_zone(s);
     return is_safe_trial(s);
 }
 

@@ -13,6 +13,8 @@ struct node_space {
     uint64_t space_bytes; /* the used bytes, and those that still fit */
     bool is_measured;     /* otherwise the space is that of its row */
 };
+/* Another member's last ping, or NULL. A peer without a session sends none, so its row may be the better source. */
+const struct peer_ping *survey_ping_of(const struct roster *r, const struct member *row);
 struct node_space survey_space_of(const struct roster *r, const struct member *row);
 bool survey_has_shrunk(const struct member *row, struct node_space disk); /* clearly, since the row reported it */
 /* Gives a copy of a row the space that its node would report as soon as its share did not fit. */
@@ -51,6 +53,7 @@ struct swarm_layout {
     uint32_t node; /* gets `role`; 0: none */
     enum member_role role;
     bool is_trial; /* with the fits in `trial`; otherwise with the anticipated spaces and no limits */
+    bool is_whole; /* a trial without limits, in which the members that are out have returned */
 };
 /* NULL: no member other than a witness serves, or memory is short. The caller frees the result. */
 struct placement *survey_place(const struct space_survey *s, struct swarm_layout layout);

@@ -404,6 +404,18 @@ TEST(test_member_set_without_a_change, setup, teardown) {
     assert_true(same_digest(before, world_digest(w)));
 }
 
+TEST(a_row_for_another_epoch_is_refused, setup, teardown) {
+    struct world *w = *state;
+    struct member row = member_numbered(1, MEMBER_UP);
+    row.changed = 1;
+    row.fit.space = 1000;
+    assert_int_equal(apply(w, set(row)).status, 0);
+    const struct digest before = world_digest(w);
+    row.fit.space = 2000;
+    assert_int_equal(apply(w, set(row)).status, ERR_STALE);
+    assert_true(same_digest(before, world_digest(w)));
+}
+
 TEST(test_member_set_refusals, setup, teardown) {
     struct world *w = *state;
     struct digest before = world_digest(w);
