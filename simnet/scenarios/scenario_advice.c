@@ -2,8 +2,10 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/checker.h"
 #include "simnet/world/disk_space.h"
 
 #define OUT_AFTER_MS 10000
@@ -92,4 +94,53 @@ void scenario_advice_second_host(struct script *s) {
     script_require(s, layout_advised(s, 3, 0) == REMEDY_SET_WITNESS, "a small third host should be a witness");
     script_expect(s, layout_advised(s, 2, 0) != REMEDY_SET_WITNESS, "the only second host should be a witness");
     script_expect(s, layout_advised(s, 3, 2) != REMEDY_SET_WITNESS, "the only second zone should be a witness");
+}
+
+static bool has_learner(struct sim_fixture *d) {
+    for (uint32_t group = 1; group <= 1u << d->stage.swarm.bits; group++) {
+        if (checker_config(d->stage.swarm.raft_checker, group)->count > 1) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The sizes of replicas are only estimates while a new node fills, so a count that seems to fit may be refused. */
+void scenario_advice_moving(struct script *s) {
+    const struct fixture_options options = {.nodes = 2, .founders = 1, .replicas = 1, .bits = 3, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    script_require(s, put_until_refused(d, "file", FILES_MAX / 5) == 0, "the founder stores files");
+    coded_throttle(d, 2, true);
+    fixture_join(d, 2, 1);
+    script_require(s, fixture_ready(d, 2, SETTLE_MS), "the new node starts");
+    fixture_run_for(d, SETTLE_MS / 6);
+    const uint64_t advised = fixture_advice(d, "layout").number;
+    script_require(s, has_learner(d), "the new node is still filling");
+    script_expect(s, advised == 0, "a higher count is advised while arcs move");
+    coded_throttle(d, 2, false);
+    fixture_run_for(d, 4 * SETTLE_MS);
+    script_expect(s, fixture_advice(d, "layout").number == 2, "no second copy is advised after the moves");
+    script_expect(s, fixture_replicas(d, 1, 2) == 0, "the advised count is refused");
+    fixture_end(d);
+}
+
+/* The witnesses share no group with node 2, so they keep no session with it. */
+void scenario_advice_old_ping(struct script *s) {
+    const struct fixture_options options = {
+        .nodes = 5, .founders = 1, .replicas = 1, .bits = 3, .witnesses = 1 << 3 | 1 << 4 | 1 << 5, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    script_require(s, put_until_refused(d, "file", FILES_MAX / 5) == 0, "the founder stores files");
+    sim_disk_resize(fixture_host(d, 2), SMALL_BYTES / 2);
+    for (uint32_t host = 2; host <= options.nodes; host++) {
+        join_and_settle(d, host);
+    }
+    fixture_run_for(d, 4 * SETTLE_MS);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    sim_disk_resize(fixture_host(d, 2), 2 * SMALL_BYTES);
+    restart(d, 2);
+    script_expect(s, fixture_advice(d, "layout").number > 1, "no second copy is advised");
+    for (uint32_t host = 3; host <= options.nodes; host++) {
+        script_expect(s, fixture_replicas(d, host, 2) == 0, "the advised count is refused");
+    }
+    fixture_end(d);
 }

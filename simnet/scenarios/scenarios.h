@@ -588,6 +588,8 @@
     X(advice_dead_host, "advice-dead-host", "I27, a server that is out beside a witness degrades the swarm")           \
     X(advice_full_servers, "advice-full-servers", "two full servers and a witness get the nodes that they need")       \
     X(advice_second_host, "advice-second-host", "I25, no advice makes the only second host or zone a witness")         \
+    X(advice_moving, "advice-moving", "no higher replica count is advised while arcs move")                            \
+    X(advice_old_ping, "advice-old-ping", "a disk has grown since its last ping to the node that checks")              \
     X(replica_count_space, "replica-count-space", "more replicas than one disk can hold")                              \
     X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                    \
     X(drain_needs_host, "drain-needs-host",                                                                            \
