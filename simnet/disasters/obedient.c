@@ -217,7 +217,7 @@ static enum action_outcome vouch(struct disaster *d, const struct remedy *remedy
                     stage_fail(&d->stage, "the advised vouch fails: %s", d->response.message));
 }
 
-/* Their machines become spares, and their directories old disks, which the run hands back later. */
+/* Their machines become spares, and their directories old disks. */
 static enum action_outcome stop_side(struct disaster *d, const struct remedy *remedy) {
     enum action_outcome outcome = ACTION_NONE;
     CHECK(remedy->nodes.count <= PHRASE_NODES_MAX);
@@ -479,7 +479,7 @@ bool obedient_recover(struct disaster *d) {
         }
         if (verdict.state == VERDICT_OK) {
             console_log(d, "the verdict is ok");
-            return true;
+            return !d->has_ended_side || old_disks_hand_back(d, OLD_DISKS_MAX); /* the last step of that advice */
         }
         inventory_begin_puts(d);
         if (follow_verdict(d, &verdict) == ACTION_FAILED || !run_bystanders(d)) {
