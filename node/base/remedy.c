@@ -135,7 +135,8 @@ static const char *const templates[REMEDY_KINDS] = {
 
     [REMEDY_ACCEPT_LOSS] = "check the newest files; to accept the loss, stop the node and run 'shoal rescue --repair'",
     [REMEDY_JOIN_AGAIN] =
-        "to join again, start with an empty directory and a new ticket; keep this one until 'shoal status' is ok",
+        "to join again, start with an empty directory and a new ticket; keep this one until 'shoal status' is ok "
+        "and reports no loss",
     [REMEDY_JOIN_AND_REMOVE] = "join again with an empty directory and a new ticket, then run 'shoal remove' on the "
                                "old member; keep this directory until 'shoal status' is ok",
     [REMEDY_RESTORE_OR_JOIN] =

@@ -605,8 +605,8 @@ static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *
         out->advice.kind = REMEDY_ADD_STEADY_NODE;
         return true;
     }
-    if (nodes >= replicas) {
-        return false;
+    if (nodes >= replicas || facts_find(s->facts, FACT_UNWITNESSED, 0)) {
+        return false; /* After the advised vouch, the members that are out come back. */
     }
     phrase_add(out->problem, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
                nodes == 1 ? "node" : "nodes", replicas);

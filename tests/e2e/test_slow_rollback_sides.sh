@@ -8,10 +8,12 @@ steady='--out-after 1h'
 
 # Node 2 is copied, and the swarm stores more files. Then all running nodes are killed, and node 2 gets its copy back.
 roll_back() { # RUNNING-NODE...
+    echo before | put 1 - both/file >/dev/null || fail "a put fails"
     stop_node 2
     cp -a --sparse=always "$work/2" "$work/2.snapshot"
     restart 2
     store new 20 50000
+    echo after | put 1 - both/file >/dev/null || fail "a put fails"
     echo newest | put 1 - new-last >/dev/null || fail "the last put fails"
     kill_nodes "$@"
     restore_in_place "$work/2.snapshot" "$work/2"
@@ -43,11 +45,14 @@ reclaim_first() {
         "^stop node 1, and 'shoal remove' it. Then run 'shoal reclaim --yes --undecided DIR'"
     advises 1 unavailable 'node 1 may have the only copy' "^stop node 1, and follow 'shoal status' on nodes 2 and 3"
     wait_for 60 "a put beside the other history" put_second 3
+    expect 0 "a removal in the second history" shoal 3 rm both/file
+    refused 1 'more nodes run with another history' "the smaller side cannot take over" shoal 1 abandon
     await_loss 2
     stop_node 1
     advises 3 degraded 'node 1 may have the only copy' 'shoal reclaim'
     expect 0 "the advised removal" shoal 2 remove 1
     expect 0 "the advised reclaim" shoal 2 reclaim --yes --undecided "$work/1"
+    expect 0 "it can be repeated" shoal 2 reclaim --yes --undecided "$work/1"
     has_both_histories 3
     [ "$(shoal 2 cat second)" = second ] || fail "the file of the second history is lost"
     join 6 2 --host one
@@ -64,6 +69,7 @@ await_loss() { # N
 
 awaits_vouch() {
     advises 3 unavailable 'node 2 has restarted' "^start node 1, or run 'shoal vouch' on node 2"
+    shows 3 'all(.verdict.reasons[]; .name != "few")' || fail "the status also advises a new node"
 }
 
 beside_out() {

@@ -113,7 +113,7 @@ void lost_changes_of_copy(struct shoal *shoal, const struct saved_keys *keys, co
         if (details_of(&file->system).acl.size > 0) { /* A copy from a mirror has none, and is private. */
             compare_details(details_of(&saved->system), details_of(&file->system), changes);
         }
-    } else if (status != 0 && status != SHOAL_ERR_NOT_FOUND) {
+    } else if (status != 0 && status != SHOAL_ERR_NOT_FOUND && status != SHOAL_ERR_NO_BUCKET) {
         phrase_add(changes, ", changes that cannot be compared (%s)", shoal_status_text(status));
     }
     shoal_op_free(op);
