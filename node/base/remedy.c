@@ -121,6 +121,8 @@ static const char *const templates[REMEDY_KINDS] = {
         "stop {nodes}, and start all other nodes. Run 'shoal abandon'. Then " RECLAIM_SIDE ", and " JOIN_SIDE,
     [REMEDY_STOP_THIS_SIDE] = "stop {nodes}, and follow 'shoal status' on {others}, where you " RECLAIM_SIDE
                               ". Only if the other side is lost, run 'shoal abandon' here " SEE_TWO_HISTORIES,
+    [REMEDY_RECLAIM_OUTSIDER] = "stop that node, and run 'shoal reclaim --yes --undecided DIR' with its data directory "
+                                "before you erase it " SEE_TWO_HISTORIES,
     [REMEDY_REVIEW_LOSS] = "see 'shoal lost --record', bring back what old disks, backups and mirrors have, and then "
                            "run 'shoal lost --accept'",
     [REMEDY_CONFIRM_AND_JOIN] = "if 'shoal status --all' on {nodes} confirms that, stop this node, keep its directory, "

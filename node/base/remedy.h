@@ -66,6 +66,7 @@ enum remedy_kind {
     REMEDY_RECLAIM_SIDE,
     REMEDY_ABANDON_SIDE,
     REMEDY_STOP_THIS_SIDE,
+    REMEDY_RECLAIM_OUTSIDER,
     REMEDY_REVIEW_LOSS,
 
     /* Refused changes of members */

@@ -1,6 +1,7 @@
 /* Exchanges the spans of incarnations at the start of each session, and ends the session if they show two histories. */
 #include "node/peers/histories.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/peers/internal.h"
@@ -68,19 +69,32 @@ int peers_decode_spans(struct peers *p, const uint8_t *bytes, size_t size) {
     return 0;
 }
 
-static void write_frame(const struct incarnation_span *spans, uint32_t count, struct buf *out) {
+struct side_size peers_own_side(const struct peers *p) {
+    struct side_size side = {0};
+    for (size_t i = 0; p->members && i < members_count(p->members); i++) {
+        const struct member *member = members_at(p->members, i);
+        const bool is_rival = peers_other_history(p, member->node) != 0;
+        if (member->state != MEMBER_GONE && !is_rival && peers_alive(p, member->node)) {
+            side.nodes++;
+            side.steady_nodes += member->role == MEMBER_STEADY;
+        }
+    }
+    return side;
+}
+
+static void write_frame(const struct peers *p, const struct incarnation_span *spans, uint32_t count, struct buf *out) {
     struct buf list;
     buf_init(&list, PEER_SPANS_BYTES_MAX);
     schema_encode_list(&incarnation_span_schema, spans, count, &list);
     CHECK(!list.error);
-    peer_spans_frame(&(const struct peer_spans){list.bytes, list.size}, out);
+    peer_spans_frame(&(const struct peer_spans){list.bytes, list.size, peers_own_side(p)}, out);
     buf_release(&list);
 }
 
 static void broadcast(struct peers *p, const struct incarnation_span *spans, uint32_t count) {
     struct buf frame;
     buf_init(&frame, PEER_BODY_MAX);
-    write_frame(spans, count, &frame);
+    write_frame(p, spans, count, &frame);
     CHECK(!frame.error);
     peers_broadcast(p, &frame);
     buf_release(&frame);
@@ -90,7 +104,7 @@ void histories_send(struct link *link) {
     struct peers *p = link->peers;
     if (p->spans.count > 0 || peers_has_feature(p, FEATURE_SPANS)) {
         histories_follow_marks(p);
-        write_frame(p->spans.spans, p->spans.count, &link->out);
+        write_frame(p, p->spans.spans, p->spans.count, &link->out);
     }
 }
 
@@ -121,12 +135,12 @@ void peers_set_other_history(struct peers *p, uint32_t node, uint32_t rolled_bac
     incarnation_of(p, node)->rolled_back = rolled_back;
 }
 
-bool peers_rival_runs(const struct peers *p, uint32_t node) {
+const struct side_size *peers_rival_side(const struct peers *p, uint32_t node) {
     const struct known_incarnation *known = find_known(p, node);
     if (!known || known->rolled_back == 0 || known->rival_ms == 0) {
-        return false;
+        return NULL;
     }
-    return clock_now_ms(p->params.clock) < known->rival_ms + RIVAL_SILENT_MS;
+    return clock_now_ms(p->params.clock) < known->rival_ms + RIVAL_SILENT_MS ? &known->rival_side : NULL;
 }
 
 static void close_lanes(struct link *const links[LANES]) {
@@ -137,14 +151,14 @@ static void close_lanes(struct link *const links[LANES]) {
     }
 }
 
-/* The next dial shows the conflict to the peer too. Any other open session may date from before its two ends chose
- * their sides, so those peers get the spans again. */
-static void part_from(struct peer *peer, uint32_t rolled_back) {
+/* Any other open session may date from before its two ends chose their sides, so those peers get the spans again. */
+static void part_from(struct peer *peer, uint32_t rolled_back, struct side_size side) {
     struct peers *p = peer->peers;
     struct known_incarnation *known = incarnation_of(p, peer->node);
     const bool is_new = known->rolled_back == 0;
     known->rolled_back = rolled_back;
     known->rival_ms = clock_now_ms(p->params.clock);
+    known->rival_side = side;
     peer->confirmed = false;
     close_lanes(peer->in);
     if (!is_new) {
@@ -172,22 +186,85 @@ static void adopt(struct peer *peer, const struct span_list *reported) {
     }
 }
 
-int histories_frame(struct link *link, const uint8_t *frame, size_t size) {
-    struct peers *p = link->peers;
-    struct peer *peer = peer_find(p, link->node);
+static int decode_frame(const uint8_t *frame, size_t size, struct span_list *out, struct side_size *ret_side) {
     struct peer_spans message;
+    TRY(peer_spans_decode(frame, size, &message));
+    *ret_side = message.side;
+    return decode_spans(message.list, message.size, out);
+}
+
+/* Returns the node whose rollback separates the reported history from this one, or 0. */
+static uint32_t find_conflict(struct peers *p, const struct span_list *reported) {
+    histories_follow_marks(p);
+    for (uint32_t i = 0; i < reported->count; i++) {
+        if (span_list_conflict(&p->spans, &reported->spans[i])) {
+            return reported->spans[i].node;
+        }
+    }
+    return 0;
+}
+
+/* The dialler may be behind NAT, so this is its only way to see the conflict. */
+static void reply_with_spans(struct link *link) {
+    if (!link->dialled) {
+        histories_send(link);
+        link_flush(link);
+    }
+}
+
+int histories_frame(struct link *link, const uint8_t *frame, size_t size) {
+    struct peer *peer = peer_find(link->peers, link->node);
     struct span_list reported;
-    if (peer_spans_decode(frame, size, &message) != 0 || decode_spans(message.list, message.size, &reported) != 0) {
+    struct side_size side;
+    if (decode_frame(frame, size, &reported, &side) != 0) {
         return ERR_PROTOCOL;
     }
-    histories_follow_marks(p);
-    for (uint32_t i = 0; i < reported.count; i++) {
-        if (span_list_conflict(&p->spans, &reported.spans[i])) {
-            part_from(peer, reported.spans[i].node);
-            link_close(link, NULL);
-            return ERR_CLOSED;
-        }
+    const uint32_t rolled_back = find_conflict(link->peers, &reported);
+    if (rolled_back != 0) {
+        reply_with_spans(link);
+        part_from(peer, rolled_back, side);
+        link_close(link, NULL);
+        return ERR_CLOSED;
     }
     adopt(peer, &reported);
     return 0;
+}
+
+/* ---- nodes that are not members ---------------------------------------------------------------------------------- */
+
+/* Only a node that has been a member knows the nonce of a span, so a stranger cannot invent a history. */
+static uint32_t rollback_shown(struct peers *p, const uint8_t *frame, size_t size) {
+    struct span_list reported;
+    struct side_size side;
+    if (decode_frame(frame, size, &reported, &side) != 0 || !span_list_overlaps(&p->spans, &reported)) {
+        return 0;
+    }
+    return find_conflict(p, &reported);
+}
+
+bool histories_differ(struct peers *p, const uint8_t *frame, size_t size) {
+    return rollback_shown(p, frame, size) != 0;
+}
+
+const struct outsider *peers_outsider(const struct peers *p) {
+    if (p->outsider.rolled_back == 0 || clock_now_ms(p->params.clock) >= p->outsider_ms + RIVAL_SILENT_MS) {
+        return NULL;
+    }
+    return &p->outsider;
+}
+
+bool histories_meet_outsider(struct link *link, const uint8_t *frame, size_t size) {
+    struct peers *p = link->peers;
+    const uint32_t rolled_back = rollback_shown(p, frame, size);
+    if (rolled_back == 0) {
+        return false;
+    }
+    const bool is_new = !peers_outsider(p);
+    p->outsider = (struct outsider){.node = link->node, .rolled_back = rolled_back};
+    snprintf(p->outsider.addr, sizeof(p->outsider.addr), "%s", net_peer_name(link->conn));
+    p->outsider_ms = clock_now_ms(p->params.clock);
+    if (is_new) {
+        p->params.events.outsider_met(p->params.events.ctx);
+    }
+    return true;
 }

@@ -15,7 +15,17 @@ int peers_decode_spans(struct peers *p, const uint8_t *bytes, size_t size);
 /* Returns the member whose rollback has given `node` another history than this one, or 0. */
 uint32_t peers_other_history(const struct peers *p, uint32_t node);
 void peers_set_other_history(struct peers *p, uint32_t node, uint32_t rolled_back); /* from the disk */
-/* Returns whether such a node has lately tried to connect, or accepted a connection. */
-bool peers_rival_runs(const struct peers *p, uint32_t node);
+/* Returns the size of its side as such a node has reported it, or NULL if it has not been in contact lately. */
+const struct side_size *peers_rival_side(const struct peers *p, uint32_t node);
+struct side_size peers_own_side(const struct peers *p);
+
+/* A node of another history that is not a member of this one. */
+struct outsider {
+    uint32_t node; /* 0 if this history has never had it as a member */
+    uint32_t rolled_back;
+    char addr[MEMBER_ADDR_SIZE]; /* from which it connects */
+};
+/* Returns the latest such node if it has lately tried to connect, and otherwise NULL. */
+const struct outsider *peers_outsider(const struct peers *p);
 
 #endif

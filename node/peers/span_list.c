@@ -101,6 +101,16 @@ bool span_list_conflict(const struct span_list *list, const struct incarnation_s
     return false;
 }
 
+bool span_list_overlaps(const struct span_list *a, const struct span_list *b) {
+    for (const struct incarnation_span *span = b->spans; span < b->spans + b->count; span++) {
+        const uint32_t at = position_of(a, span);
+        if (at < a->count && !precedes(span, &a->spans[at])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const struct incarnation_span *span_list_refute(const struct span_list *list, uint32_t node,
                                                 const struct incarnation_claim *claim) {
     for (const struct incarnation_span *known = list->spans; known < list->spans + list->count; known++) {

@@ -20,6 +20,8 @@ bool span_list_merge(struct span_list *list, const struct incarnation_span *span
 bool span_list_raise(struct span_list *list, uint32_t node, const struct incarnation_mark *mark);
 /* Returns whether `span` and a span of the list belong to two histories of their node. */
 bool span_list_conflict(const struct span_list *list, const struct incarnation_span *span);
+/* Returns whether the lists have an incarnation in common. */
+bool span_list_overlaps(const struct span_list *a, const struct span_list *b);
 /* Returns a span of the node from which the claimed incarnation cannot descend, or NULL. */
 const struct incarnation_span *span_list_refute(const struct span_list *list, uint32_t node,
                                                 const struct incarnation_claim *claim);

@@ -220,6 +220,11 @@ static void on_histories_changed(void *ctx, uint32_t new_rival) {
     roster_histories_changed(n->roster, new_rival);
 }
 
+static void on_outsider_met(void *ctx) {
+    struct node *n = ctx;
+    roster_outsider_met(n->roster);
+}
+
 static void on_peer_located(void *ctx, uint32_t node) {
     struct node *n = ctx;
     (void)node;
@@ -518,6 +523,7 @@ static int make_peers(struct node *n) {
                                             .doubted = on_incarnation_refused,
                                             .restarted = on_peer_restarted,
                                             .histories_changed = on_histories_changed,
+                                            .outsider_met = on_outsider_met,
                                             .located = on_peer_located,
                                             .removal_notice = on_removal_notice,
                                             .rival_met = on_rival_met,

@@ -134,6 +134,21 @@ bool verdict_explain_sides(const struct swarm_seen *s, enum remedy_kind remedy, 
     return true;
 }
 
+bool verdict_reason_outsider(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *outsider = facts_find(s->facts, FACT_OUTSIDER, 0);
+    if (!outsider) {
+        return false;
+    }
+    phrase_add(out->problem, "node %" PRIu64 " was rolled back, so the swarm has two histories: ", outsider->value);
+    if (outsider->other != 0) {
+        phrase_add(out->problem, "node %" PRIu64 " was removed", outsider->other);
+    } else {
+        phrase_add(out->problem, "the node that connects from %s is not a member", outsider->text);
+    }
+    phrase_add(out->problem, ", but may have the only copy of changes in any arc");
+    return true;
+}
+
 /* ---- the record of loss ---- */
 
 bool verdict_reason_loss(const struct swarm_seen *s, struct verdict_reason *out) {

@@ -13,5 +13,6 @@ bool verdict_reason_loss(const struct swarm_seen *s, struct verdict_reason *out)
 /* The nodes of a rollback's two histories keep apart. `remedy` applies if this side is the one to continue. */
 bool verdict_explain_sides(const struct swarm_seen *s, enum remedy_kind remedy, struct verdict_reason *out);
 bool verdict_side_ends(const struct swarm_seen *s); /* Whether it is the other one. */
+bool verdict_reason_outsider(const struct swarm_seen *s, struct verdict_reason *out);
 
 #endif

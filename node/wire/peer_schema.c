@@ -27,7 +27,9 @@ static const struct field span_fields[] = {
     F_BOOL(struct incarnation_span, is_unwitnessed)};
 const struct schema incarnation_span_schema = {SCHEMA(struct incarnation_span, span_fields)};
 
-static const struct field spans_fields[] = {F_BYTES(struct peer_spans, list, size, PEER_SPANS_BYTES_MAX)};
+static const struct field spans_fields[] = {F_BYTES(struct peer_spans, list, size, PEER_SPANS_BYTES_MAX),
+                                            F_UINT(struct peer_spans, side.nodes),
+                                            F_UINT(struct peer_spans, side.steady_nodes)};
 const struct schema peer_spans_schema = {SCHEMA(struct peer_spans, spans_fields)};
 
 static const struct field hello_fields[] = {

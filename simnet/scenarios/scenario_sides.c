@@ -1,81 +1,14 @@
 /* Scenarios about the two sides of a rollback (I9, I23), beyond the cases that simnet/disasters/rollbacks.h enumerates.
  */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "node/peers/histories.h"
 #include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/scenarios/sides_steps.h"
 #include "simnet/scenarios/space_exchange.h"
-#include "simnet/swarm/checker.h"
 
 #define NODES_MAX 5
-#define FILES 8
-#define CHUNKY 140000
-#define SOON_MS 10000
-#define OUT_AFTER_MS 20000
-#define MEETING_MS 60000 /* longer than a node needs to retire its replicas, or to go out */
-
-enum { KEEPER = 1, COPY, ABSENT };
-
-static void put_sized(struct sim_fixture *d, uint32_t node, const char *history, uint64_t large_bytes) {
-    for (uint32_t i = 0; i < FILES; i++) {
-        char name[USER_NAME_SIZE];
-        snprintf(name, sizeof(name), "%s %" PRIu32, history, i);
-        script_require(d->script, fixture_put(d, node, name, i % 3 == 0 ? large_bytes : 100) == 0, "'%s' is stored",
-                       name);
-    }
-    fixture_run_for(d, SOON_MS); /* The states on the disks then have the files. */
-}
-
-static void put_files(struct sim_fixture *d, uint32_t node, const char *history) {
-    put_sized(d, node, history, CHUNKY);
-}
-
-/* The checker of chunks knows only the voters of the first history, so a second with other voters gets no chunks. */
-static void put_inline(struct sim_fixture *d, uint32_t node, const char *history) {
-    put_sized(d, node, history, INLINE_MAX);
-}
-
-static void restart(struct sim_fixture *d, uint32_t node) {
-    fixture_crash(d, node, SIM_CRASH_POWER);
-    fixture_start(d, node);
-    fixture_run_for(d, SOON_MS);
-}
-
-static void crash_all(struct sim_fixture *d) {
-    for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
-        fixture_crash(d, node, SIM_CRASH_POWER);
-    }
-}
-
-static void start_copy(struct sim_fixture *d, uint32_t node, struct sim_copy *copy) {
-    fixture_crash(d, node, SIM_CRASH_POWER);
-    d->stage.swarm.has_rivals = d->stage.swarm.raft_checker->is_suspended = true;
-    fixture_roll_back(d, node, copy, SIM_ENVS_ALL);
-    sim_copy_free(copy);
-    fixture_start(d, node);
-}
-
-/* Leaves the keeper down with one history, and the two others running with a second. */
-static struct sim_fixture *fork_three(struct script *s, uint32_t restarts_before, uint32_t restarts_after) {
-    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2});
-    fixture_crash(d, ABSENT, SIM_CRASH_POWER);
-    fixture_run_for(d, SOON_MS);
-    struct sim_copy *copy = fixture_copy(d, COPY);
-    put_files(d, KEEPER, "first");
-    for (uint32_t i = 0; i < restarts_before; i++) {
-        restart(d, COPY);
-    }
-    crash_all(d);
-    start_copy(d, COPY, copy);
-    restart(d, ABSENT);
-    for (uint32_t i = 0; i <= restarts_after; i++) {
-        put_files(d, COPY, i == 0 ? "second" : "later");
-        restart(d, COPY);
-    }
-    return d;
-}
 
 struct kept_rows {
     size_t names[NODES_MAX + 1], references[NODES_MAX + 1];
@@ -97,15 +30,6 @@ static void expect_kept(struct sim_fixture *d, const struct kept_rows *before, u
                   "node %" PRIu32 " changes its history", node);
 }
 
-static void expect_advice(struct sim_fixture *d, uint32_t node, enum remedy_kind remedy) {
-    script_expect(d->script, fixture_remedy_at(d, node, "rollback") == remedy,
-                  "node %" PRIu32 " gives the wrong advice about the two histories", node);
-}
-
-static bool has_pending_loss(struct sim_fixture *d, uint32_t node) {
-    return fixture_fact_at(d, node, FACT_LOSS, 0).other == LOSS_BY_ROLLBACK;
-}
-
 static void meet_keeper(struct sim_fixture *d) {
     const struct kept_rows before = count_rows(d);
     fixture_start(d, KEEPER);
@@ -116,40 +40,40 @@ static void meet_keeper(struct sim_fixture *d) {
 }
 
 void scenario_sides_met(struct script *s) {
-    struct sim_fixture *d = fork_three(s, 0, 0);
+    struct sim_fixture *d = sides_fork_three(s, 0, 0);
     const uint64_t events = sim_events_count(d->stage.swarm.sim);
     meet_keeper(d);
     script_expect(s, sim_events_count(d->stage.swarm.sim) - events < MEETING_MS, "the sides redial without a pause");
-    expect_advice(d, KEEPER, REMEDY_STOP_THIS_SIDE);
-    expect_advice(d, COPY, REMEDY_RECLAIM_SIDE);
+    sides_expect_advice(d, KEEPER, REMEDY_STOP_THIS_SIDE);
+    sides_expect_advice(d, COPY, REMEDY_RECLAIM_SIDE);
     script_expect(s, fixture_put(d, COPY, "after", CHUNKY) == 0, "the larger side stops serving");
-    script_expect(s, has_pending_loss(d, COPY), "no loss is recorded");
+    script_expect(s, sides_has_pending_loss(d, COPY), "no loss is recorded");
 
     /* The advice must outlast its first step, and a restart. */
     fixture_crash(d, KEEPER, SIM_CRASH_PROCESS);
     fixture_crash(d, COPY, SIM_CRASH_POWER);
-    restart(d, ABSENT);
-    restart(d, COPY);
-    expect_advice(d, ABSENT, REMEDY_RECLAIM_SIDE);
+    sides_restart(d, ABSENT);
+    sides_restart(d, COPY);
+    sides_expect_advice(d, ABSENT, REMEDY_RECLAIM_SIDE);
     fixture_abandon(d);
 }
 
 /* Only the stored spans of the third node show the keeper what has happened. */
 void scenario_sides_hearsay(struct script *s) {
-    struct sim_fixture *d = fork_three(s, 0, 0);
+    struct sim_fixture *d = sides_fork_three(s, 0, 0);
     fixture_crash(d, COPY, SIM_CRASH_POWER);
-    restart(d, ABSENT);
+    sides_restart(d, ABSENT);
     meet_keeper(d);
     fixture_start(d, COPY);
     fixture_run_for(d, SOON_MS);
-    expect_advice(d, ABSENT, REMEDY_RECLAIM_SIDE);
+    sides_expect_advice(d, ABSENT, REMEDY_RECLAIM_SIDE);
     fixture_abandon(d);
 }
 
 /* Either history may have the higher incarnation, and the second has the higher counter. */
 void scenario_sides_restarts(struct script *s) {
     for (uint32_t restarts_before = 1; restarts_before <= 5; restarts_before += 4) {
-        struct sim_fixture *d = fork_three(s, restarts_before, 2);
+        struct sim_fixture *d = sides_fork_three(s, restarts_before, 2);
         fixture_crash(d, COPY, SIM_CRASH_POWER);
         meet_keeper(d);
         script_expect(s, fixture_remedy_at(d, ABSENT, "rollback") != REMEDY_NONE, "the fork is not reported");
@@ -171,19 +95,19 @@ void scenario_sides_bystanders(struct script *s) {
     }
     fixture_run_for(d, SOON_MS);
     struct sim_copy *copy = fixture_copy(d, COPY);
-    restart(d, COPY);
-    crash_all(d);
-    start_copy(d, COPY, copy);
-    restart(d, ABSENT);
-    crash_all(d);
+    sides_restart(d, COPY);
+    sides_crash_all(d);
+    sides_start_copy(d, COPY, copy);
+    sides_restart(d, ABSENT);
+    sides_crash_all(d);
     fixture_start(d, FIRST);
-    restart(d, SECOND);
+    sides_restart(d, SECOND);
 
     cut_from(d, KEEPER, COPY, ABSENT, true);
     cut_from(d, FIRST, COPY, ABSENT, true);
     fixture_cut(d, KEEPER, SECOND, true);
     fixture_start(d, KEEPER);
-    restart(d, ABSENT);
+    sides_restart(d, ABSENT);
     fixture_cut(d, FIRST, ABSENT, false);
     fixture_run_for(d, SOON_MS);
     const struct peers *peers = node_peers(swarm_node(&d->stage.swarm, FIRST)->node);
@@ -197,7 +121,7 @@ void scenario_sides_outgrown(struct script *s) {
     enum { OLD = 2 };
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){.nodes = NODES_MAX, .founders = 3, .bits = 2, .out_after_ms = OUT_AFTER_MS});
-    crash_all(d);
+    sides_crash_all(d);
     struct sim_copy *copies[] = {NULL, fixture_copy(d, 1), fixture_copy(d, OLD)};
     for (uint32_t node = 1; node <= 3; node++) {
         fixture_start(d, node);
@@ -212,17 +136,17 @@ void scenario_sides_outgrown(struct script *s) {
     fixture_run_for(d, MEETING_MS);
 
     sim_partition(d->stage.swarm.sim, (const bool[2 * NODES_MAX]){[1] = true, [OLD] = true});
-    start_copy(d, 1, copies[1]);
-    start_copy(d, OLD, copies[OLD]);
+    sides_start_copy(d, 1, copies[1]);
+    sides_start_copy(d, OLD, copies[OLD]);
     fixture_run_for(d, SOON_MS);
-    put_inline(d, 1, "second");
+    sides_put_inline(d, 1, "second");
     const struct kept_rows before = count_rows(d);
     sim_heal(d->stage.swarm.sim);
     fixture_run_for(d, MEETING_MS);
     expect_kept(d, &before, 1);
     expect_kept(d, &before, OLD);
-    expect_advice(d, NODES_MAX, REMEDY_RECLAIM_SIDE);
-    expect_advice(d, 1, REMEDY_STOP_THIS_SIDE);
+    sides_expect_advice(d, NODES_MAX, REMEDY_RECLAIM_SIDE);
+    sides_expect_advice(d, 1, REMEDY_STOP_THIS_SIDE);
     script_expect(s, fixture_put(d, NODES_MAX, "continues", 100) == 0, "the larger side stops serving");
     script_expect(s, fixture_put(d, 1, "refused", 100) != 0, "both sides accept writes");
     fixture_abandon(d);
@@ -237,12 +161,12 @@ void scenario_sides_sole_voter(struct script *s) {
         fixture_join(d, node, 1);
         fixture_run_for(d, SOON_MS);
     }
-    put_files(d, 1, "first");
+    sides_put_files(d, 1, "first");
     fixture_isolate(d, 1, true);
-    start_copy(d, 1, copy);
+    sides_start_copy(d, 1, copy);
     fixture_run_for(d, SOON_MS);
-    put_inline(d, 1, "second");
-    put_inline(d, 1, "later");
+    sides_put_inline(d, 1, "second");
+    sides_put_inline(d, 1, "later");
     const struct kept_rows before = count_rows(d);
     fixture_isolate(d, 1, false);
     fixture_run_for(d, MEETING_MS);
@@ -256,18 +180,18 @@ void scenario_sides_laptop(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = 1, .part_time = 1u << LAPTOP});
     struct sim_copy *copy = fixture_copy(d, SERVER);
-    put_files(d, SERVER, "first");
-    crash_all(d);
-    start_copy(d, SERVER, copy);
+    sides_put_files(d, SERVER, "first");
+    sides_crash_all(d);
+    sides_start_copy(d, SERVER, copy);
     fixture_run_for(d, SOON_MS);
-    put_files(d, SERVER, "second");
+    sides_put_files(d, SERVER, "second");
     const struct kept_rows before = count_rows(d);
     fixture_start(d, LAPTOP);
     fixture_run_for(d, MEETING_MS);
     expect_kept(d, &before, SERVER);
     expect_kept(d, &before, LAPTOP);
-    expect_advice(d, SERVER, REMEDY_RECLAIM_SIDE);
-    expect_advice(d, LAPTOP, REMEDY_STOP_THIS_SIDE);
+    sides_expect_advice(d, SERVER, REMEDY_RECLAIM_SIDE);
+    sides_expect_advice(d, LAPTOP, REMEDY_STOP_THIS_SIDE);
     fixture_abandon(d);
 }
 
@@ -279,13 +203,13 @@ void scenario_old_copy_hearsay(struct script *s) {
     fixture_crash(d, ABSENT, SIM_CRASH_POWER);
     fixture_run_for(d, SOON_MS);
     struct sim_copy *copy = fixture_copy(d, COPY);
-    put_files(d, KEEPER, "first");
+    sides_put_files(d, KEEPER, "first");
     fixture_crash(d, COPY, SIM_CRASH_POWER);
-    restart(d, ABSENT);
+    sides_restart(d, ABSENT);
     fixture_crash(d, KEEPER, SIM_CRASH_POWER);
     fixture_roll_back(d, COPY, copy, SIM_ENVS_ALL);
     sim_copy_free(copy);
-    restart(d, COPY);
+    sides_restart(d, COPY);
     script_expect(s, fixture_remedy_at(d, ABSENT, "leaderless") == REMEDY_START_OR_FIND_ORIGINAL,
                   "the old copy is not refused");
     fixture_end(d);
@@ -295,19 +219,19 @@ static struct sim_fixture *three_with_one_out(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .out_after_ms = OUT_AFTER_MS});
     fixture_go_out(d, ABSENT);
-    put_files(d, KEEPER, "first");
+    sides_put_files(d, KEEPER, "first");
     return d;
 }
 
 void scenario_old_copy_retired(struct script *s) {
     struct sim_fixture *d = three_with_one_out(s);
     struct sim_copy *copy = fixture_copy(d, COPY);
-    put_files(d, KEEPER, "later");
+    sides_put_files(d, KEEPER, "later");
     fixture_stop(d, COPY); /* The keeper then leads all groups, so the copy retires its replicas. */
     fixture_roll_back(d, COPY, copy, SIM_ENVS_ALL);
     sim_copy_free(copy);
     for (int starts = 0; starts < 2; starts++) {
-        restart(d, COPY);
+        sides_restart(d, COPY);
         script_require(s, !fixture_info(d, COPY, 1).here, "the copy retires its replicas");
         script_expect(s, fixture_fact_at(d, KEEPER, FACT_RETIRED, COPY).value > 0, "the rolled-back node is not named");
     }
@@ -316,9 +240,9 @@ void scenario_old_copy_retired(struct script *s) {
 
 void scenario_restart_beside_out(struct script *s) {
     struct sim_fixture *d = three_with_one_out(s);
-    crash_all(d);
+    sides_crash_all(d);
     fixture_start(d, COPY);
-    restart(d, ABSENT);
+    sides_restart(d, ABSENT);
     for (uint32_t node = COPY; node <= ABSENT; node++) {
         script_expect(s, fixture_remedy_at(d, node, "leaderless") == REMEDY_START_OR_CONTINUE,
                       "node %" PRIu32 " does not advise a vouch", node);
@@ -333,9 +257,9 @@ void scenario_restart_beside_out(struct script *s) {
 void scenario_restart_beside_returned(struct script *s) {
     struct sim_fixture *d = three_with_one_out(s);
     fixture_crash(d, COPY, SIM_CRASH_POWER);
-    restart(d, ABSENT);
+    sides_restart(d, ABSENT);
     fixture_crash(d, KEEPER, SIM_CRASH_POWER);
-    restart(d, COPY);
+    sides_restart(d, COPY);
     script_expect(s, fixture_get(d, COPY, "first 0") == 0, "a restart waits although no member is out");
     fixture_end(d);
 }

@@ -416,6 +416,13 @@
     X(sides_outgrown, "sides-outgrown", "I23, old copies that the swarm no longer needs keep their own files")         \
     X(sides_sole_voter, "sides-sole-voter", "I23, a sole voter has accepted files, after its group had grown")         \
     X(sides_laptop, "sides-laptop", "I23, a rolled-back server meets its part-time node")                              \
+    X(sides_third_dead, "sides-third-dead", "I23, the third node dies after the two histories have met")               \
+    X(sides_two_laptops, "sides-two-laptops", "I23, a rolled-back server meets two part-time nodes")                   \
+    X(sides_keeper_removed, "sides-keeper-removed",                                                                    \
+      "I23, the node with the later files was removed before it returns")                                              \
+    X(sides_newcomer, "sides-newcomer", "I23, a node joined after the snapshot")                                       \
+    X(sides_one_way, "sides-one-way", "I23, only one of the two histories can dial the other")                         \
+    X(sides_third_removed, "sides-third-removed", "I23, the first history has replaced the node that was down")        \
     X(old_copy_hearsay, "old-copy-hearsay", "I9, a node refuses an old copy on the report of another")                 \
     X(old_copy_retired, "old-copy-retired", "status names a rolled-back node that waits for one that is down")         \
     X(restart_beside_out, "restart-beside-out", "I9, a node that is out confirms a restart only after a vouch")        \

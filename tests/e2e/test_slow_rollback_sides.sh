@@ -135,6 +135,29 @@ smaller_side() {
     ok "the larger side continues, with all files"
 }
 
+# The operator removes the dead node, and its machine is repaired after all.
+removed_keeper() {
+    new_swarm 3 "one $steady" "two $steady" "three $steady"
+    store old 4 100000
+    await_status 1 "all nodes have the files" settled
+    stop_node 3
+    roll_back 1 2
+    restart 2
+    restart 3
+    wait_for 60 "a put in the second history" put_second 2
+    join 4 2 --host four
+    wait_for 60 "the removal" shoal 2 remove 1 >"$work/remove" 2>&1
+    restart 1
+    advises 2 degraded 'node 1 was removed, but may have the only copy' "^stop that node, and run 'shoal reclaim"
+    advises 1 unavailable 'node 1 may have the only copy' "^stop node 1, and follow 'shoal status' on nodes 2 and 3"
+    await_loss 2
+    stop_node 1
+    expect 0 "the advised reclaim" shoal 2 reclaim --yes --undecided "$work/1"
+    has_both_histories 3
+    await_status 2 "the swarm is whole" '.verdict.state == "ok"'
+    ok "a removed node with the later files is reported, and the advice brings them back"
+}
+
 plain_restart() {
     new_swarm 3 one two three
     go_out 3
@@ -148,4 +171,4 @@ plain_restart() {
     ok "after a plain restart with one dead node, the advised vouch helps"
 }
 
-run_parts 'beside_out beside_down wrong_vouch smaller_side plain_restart' "$@"
+run_parts 'beside_out beside_down wrong_vouch smaller_side removed_keeper plain_restart' "$@"

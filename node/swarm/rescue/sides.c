@@ -10,6 +10,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/recovery/passive.h"
 #include "node/peers/histories.h"
@@ -140,36 +141,50 @@ static void save_changes(struct roster *r) {
 
 /* ---- choosing a side ---- */
 
-static void side_add(struct side *side, const struct member *member, uint32_t rolled_back) {
-    if (side->nodes == 0) {
-        side->lowest_node = member->node;
+static void side_add(struct side *side, uint32_t node, struct side_size size, uint32_t rolled_back) {
+    if (side->lowest_node == 0) {
+        side->lowest_node = node;
     }
-    side->nodes++;
-    side->steady_nodes += member->role == MEMBER_STEADY;
-    side->has_old_copy |= member->node == rolled_back;
+    side->nodes = MAX(size.nodes, side->nodes);
+    side->steady_nodes = MAX(size.steady_nodes, side->steady_nodes);
+    side->has_old_copy |= node == rolled_back;
 }
 
-/* This side consists of the reachable members. The other includes those that are stopped, if `counts_stopped`. */
-static bool gives_way(const struct roster *r, uint32_t rolled_back, bool counts_stopped) {
+/* Each side counts its own running nodes, because their tables differ. So the two never refer the operator to each
+ * other. */
+static bool gives_way(const struct roster *r, uint32_t rolled_back) {
     const struct peers *peers = r->params.peers;
+    const struct side_size own_size = peers_own_side(peers);
     struct side own = {0}, other = {0};
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *member = members_at(r->members, i);
         if (rollback_behind(r, member) != 0) {
-            if (counts_stopped || peers_rival_runs(peers, member->node)) {
-                side_add(&other, member, rolled_back);
+            const struct side_size *reported = peers_rival_side(peers, member->node);
+            if (reported) {
+                side_add(&other, member->node, *reported, rolled_back);
             }
         } else if (member->state != MEMBER_GONE && peers_alive(peers, member->node)) {
-            side_add(&own, member, rolled_back);
+            side_add(&own, member->node, own_size, rolled_back);
         }
     }
     return side_gives_way(&own, &other);
 }
 
+/* A side without a steady node should not replace one that is only stopped. That is advice, because it may be lost. */
+static bool should_end(const struct roster *r, uint32_t rolled_back) {
+    bool has_steady_rival = false;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *member = members_at(r->members, i);
+        has_steady_rival |= rollback_behind(r, member) != 0 && member->role == MEMBER_STEADY;
+    }
+    const bool is_helpless = has_steady_rival && peers_own_side(r->params.peers).steady_nodes == 0;
+    return is_helpless || gives_way(r, rolled_back);
+}
+
 static void review_fire(struct timer *timer) {
     struct roster *r = CONTAINER(timer, struct roster, sides.timer);
     const uint32_t rolled_back = find_rolled_back(r);
-    const bool stands_still = rolled_back != 0 && gives_way(r, rolled_back, false);
+    const bool stands_still = rolled_back != 0 && gives_way(r, rolled_back);
     if (stands_still != r->sides.stands_still) {
         r->sides.stands_still = stands_still;
         groups_stand_still(r->params.groups, stands_still);
@@ -227,6 +242,16 @@ void roster_histories_changed(struct roster *r, uint32_t new_rival) {
     }
 }
 
+void roster_outsider_met(struct roster *r) {
+    if (r->state != ROSTER_RUNNING) {
+        return;
+    }
+    log_event(r->params.log, LOG_IDENTITY, NULL,
+              "a node that is not a member has another history than this node, because a node has served from an old "
+              "copy. Keep all data directories, and follow 'shoal status'");
+    begin_watch(r);
+}
+
 /* ---- reporting ---- */
 
 /* The histories differ where the old copy has voted. If this side has replaced it everywhere, any arc may differ. */
@@ -242,14 +267,26 @@ static struct node_list list_forked_arcs(const struct roster *r, uint32_t rolled
     return voted.count > 0 ? voted : all;
 }
 
+static void add_outsider(const struct roster *r, struct facts *out) {
+    const struct outsider *outsider = peers_outsider(r->params.peers);
+    if (!outsider) {
+        return;
+    }
+    struct fact fact = {
+        .kind = FACT_OUTSIDER, .node = r->swarm.self, .value = outsider->rolled_back, .other = outsider->node};
+    fact_set_text(&fact, outsider->addr);
+    facts_add(out, &fact);
+}
+
 void sides_add_facts(const struct roster *r, struct facts *out) {
+    add_outsider(r, out);
     const uint32_t rolled_back = find_rolled_back(r);
     if (rolled_back == 0 || r->state != ROSTER_RUNNING) {
         return;
     }
     const struct node_list arcs = list_forked_arcs(r, rolled_back);
     struct fact fact = {
-        .kind = FACT_FORKED_ARCS, .node = r->swarm.self, .value = arcs.count, .other = gives_way(r, rolled_back, true)};
+        .kind = FACT_FORKED_ARCS, .node = r->swarm.self, .value = arcs.count, .other = should_end(r, rolled_back)};
     char text[PHRASE_SIZE] = "";
     phrase_numbers(text, "arc", arcs);
     fact_set_text(&fact, text);

@@ -87,6 +87,16 @@ TEST(a_full_list_keeps_a_span_of_every_node_and_fits_its_frame) {
     buf_release(&encoded);
 }
 
+TEST(lists_overlap_only_in_a_whole_incarnation) {
+    struct span_list known = {0}, reported = {0};
+    assert_true(span_list_merge(&known, LONE(3, 23, 10, 20)));
+    assert_true(span_list_merge(&reported, LONE(3, 24, 10, 20)));
+    assert_true(span_list_merge(&reported, LONE(4, 23, 10, 20)));
+    assert_false(span_list_overlaps(&known, &reported));
+    assert_true(span_list_merge(&reported, LONE(3, 23, 10, 15)));
+    assert_true(span_list_overlaps(&known, &reported));
+}
+
 TEST(the_row_keeps_its_layout) {
     static const uint8_t row[] = {0x81, 0x86, 0x02, 0x03, 0x17, 0x0a, 0x14, 0xf5};
     struct buf encoded;
@@ -102,6 +112,10 @@ TEST(exactly_one_of_two_sides_gives_way) {
         const struct side a = {1 + (bits & 1), bits >> 1 & 1, bits >> 2 & 1, 1};
         const struct side b = {1 + (bits >> 3 & 1), bits >> 4 & 1, bits >> 5 & 1, 2};
         assert_true(side_gives_way(&a, &b) != side_gives_way(&b, &a));
-        assert_true(a.nodes == b.nodes || side_gives_way(&a, &b) == (a.nodes < b.nodes));
+        if (a.steady_nodes != b.steady_nodes) {
+            assert_true(side_gives_way(&a, &b) == (a.steady_nodes < b.steady_nodes));
+        } else if (a.nodes != b.nodes) {
+            assert_true(side_gives_way(&a, &b) == (a.nodes < b.nodes));
+        }
     }
 }

@@ -171,7 +171,8 @@ static inline void sample_pings(struct samples *s) {
     sample_done(s, "peer", "ping", "observer", FRAME_PREFIX);
     peer_usage_frame(&(const struct peer_usage){.node = 7, .used = 1 << 30, .disk = DISK_FULL}, &s->buf);
     sample_done(s, "peer", "usage", "usual", FRAME_PREFIX);
-    peer_spans_frame(&(const struct peer_spans){(const uint8_t *)"\x81\x86\x02\x03\x17\x0a\x14\xf5", 8}, &s->buf);
+    peer_spans_frame(&(const struct peer_spans){(const uint8_t *)"\x81\x86\x02\x03\x17\x0a\x14\xf5", 8, {3, 2}},
+                     &s->buf);
     sample_done(s, "peer", "spans", "usual", FRAME_PREFIX);
 }
 
