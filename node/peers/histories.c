@@ -124,6 +124,10 @@ void peers_note_acting(struct peers *p, bool is_unwitnessed) {
     broadcast(p, &own, 1);
 }
 
+bool peers_acts_unwitnessed(const struct peers *p) {
+    return p->acting == ACTING_UNWITNESSED;
+}
+
 /* ---- the nodes of another history -------------------------------------------------------------------------------- */
 
 uint32_t peers_other_history(const struct peers *p, uint32_t node) {

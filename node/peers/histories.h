@@ -7,6 +7,7 @@
 /* Call before a replica acts. With `is_unwitnessed`, members that have not confirmed this incarnation may have
  * committed entries with an earlier one. The peers get this news before any later Raft message. */
 void peers_note_acting(struct peers *p, bool is_unwitnessed);
+bool peers_acts_unwitnessed(const struct peers *p);
 
 /* Encode and restore the known spans, for the disk. Decoding returns ERR_PROTOCOL for a malformed list. */
 void peers_encode_spans(struct peers *p, struct buf *out);

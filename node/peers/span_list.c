@@ -1,5 +1,5 @@
-/* See span_list.h. */
-#include "node/peers/span_list.h"
+/* See span_list_internal.h. */
+#include "node/peers/span_list_internal.h"
 
 #include <string.h>
 
@@ -32,19 +32,23 @@ static struct incarnation_span *find(struct span_list *list, const struct incarn
     return &list->spans[at];
 }
 
-/* Removes the oldest span of the node that has the most, if a limit is exceeded. Among equals it is the lowest node,
- * which has most likely left. The choice depends only on the content, so two full lists stop changing each other. */
+/* A conflict needs an unwitnessed span, and most often a witnessed one. So each node has two sets, which do not
+ * displace each other. If a limit is exceeded, the largest set loses its oldest span. Among equals it is that of the
+ * lowest node, which has most likely left. The choice depends only on the content, so two full lists stop changing each
+ * other. */
 static void enforce_limits(struct span_list *list) {
-    uint32_t oldest = 0, most = 0, of_node = 0;
+    uint32_t oldest = 0, most = 0, witnessed = 0, unwitnessed = 0;
     for (uint32_t i = 0; i < list->count; i++) {
-        const bool begins_node = i == 0 || list->spans[i].node != list->spans[i - 1].node;
-        of_node = begins_node ? 1 : of_node + 1;
-        if (of_node > most) {
-            most = of_node;
+        if (i > 0 && list->spans[i].node != list->spans[i - 1].node) {
+            witnessed = unwitnessed = 0;
+        }
+        const uint32_t in_set = list->spans[i].is_unwitnessed ? ++unwitnessed : ++witnessed;
+        if (in_set > most) {
+            most = in_set;
             oldest = i;
         }
     }
-    if (list->count > PEER_SPANS_MAX || most > SPANS_OF_NODE_MAX) {
+    if (list->count > PEER_SPANS_MAX || most > SPANS_IN_SET_MAX) {
         list->count--;
         memmove(&list->spans[oldest], &list->spans[oldest + 1], (list->count - oldest) * sizeof(list->spans[0]));
     }
@@ -76,7 +80,9 @@ bool span_list_merge(struct span_list *list, const struct incarnation_span *span
     }
     const bool gains_mark = span->is_unwitnessed && !known->is_unwitnessed;
     known->is_unwitnessed |= span->is_unwitnessed;
-    return span_list_raise(list, span->node, &(const struct incarnation_mark){span->life, span->last}) || gains_mark;
+    const bool is_raised = span_list_raise(list, span->node, &(const struct incarnation_mark){span->life, span->last});
+    enforce_limits(list);
+    return is_raised || gains_mark;
 }
 
 /* Whether the incarnation `life`, which began at the counter `first`, is evidently neither `other` nor its successor.

@@ -19,7 +19,7 @@
 #define AWAY 2 /* the host that is switched off, in most scenarios */
 #define BITS 3
 #define FILES 12
-#define REPORT_S 4 /* A replica waits for a chunk before it looks for it, and reports once a second. */
+#define REPORT_S 4     /* A replica waits for a chunk before it looks for it, and reports once a second. */
 #define EVEN_FILES 400 /* so many that the arcs are about equally large */
 #define EVEN_FILE_BYTES 52000
 #define SMALL_BYTES ((uint64_t)16 << 20)

@@ -41,7 +41,7 @@ for run in first second third; do
     [ "$run" = third ] || stop_node 1
 done
 launch 2
-wait_for 60 "a passive server" grep -q 'keeps its data and stays passive' "$work/1.log"
+wait_for 60 "a passive laptop" grep -q 'passive while the other history runs' "$work/2.log"
 ok "the laptop refuses an old copy that has overtaken its counters"
 
 kill_nodes 1 2

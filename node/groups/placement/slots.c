@@ -85,7 +85,7 @@ struct shard_holders groups_shard_holders(const struct groups *g, uint32_t group
     struct shard_holders holders = {0};
     struct absence_view view;
     uint32_t excused = 0;
-    if (groups_absence_view(g, group, config, &view)) {
+    if (groups_has_feature(g, FEATURE_EXCUSED_VOTER) && groups_absence_view(g, group, config, &view)) {
         excused = absence_excused_voter(&view);
     }
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {

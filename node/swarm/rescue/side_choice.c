@@ -3,7 +3,7 @@
 
 /* The side that ends must join again, so it is the smaller. Steady nodes count first, because the others cannot serve
  * without them. Of equal sides, the old copy's has the older history. */
-bool side_gives_way(const struct side *own, const struct side *other) {
+bool side_gives_way(const struct history_side *own, const struct history_side *other) {
     if (own->steady_nodes != other->steady_nodes) {
         return own->steady_nodes < other->steady_nodes;
     }

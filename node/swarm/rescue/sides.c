@@ -104,7 +104,7 @@ static void rows_durable(struct disk_op *op, int status) {
     free(s);
     if (r->state != ROSTER_STOPPED) {
         CHECK(status == 0);
-        r->sides.is_saving = false;
+        r->sides.running_saves--;
         save_changes(r);
     }
 }
@@ -122,9 +122,12 @@ static void encode_rivals(const struct roster *r, struct buf *out) {
     }
 }
 
-/* A member can report spans at any rate, so changes wait for the running write (I13). */
+/* A member can report spans at any rate, so changes wait for the running write (I13). The node's own mark does not,
+ * because it must reach the journal's disk before the first unwitnessed entry. */
 static void save_changes(struct roster *r) {
-    if (!r->sides.has_changed || r->sides.is_saving) {
+    const bool has_mark = peers_acts_unwitnessed(r->params.peers);
+    const bool must_wait = r->sides.running_saves > 0 && has_mark == r->sides.has_saved_mark;
+    if (!r->sides.has_changed || must_wait) {
         return;
     }
     struct sides_save *s = malloc(sizeof(*s));
@@ -135,13 +138,14 @@ static void save_changes(struct roster *r) {
     encode_rivals(r, &s->rows.rivals);
     CHECK(!s->rows.spans.error && !s->rows.rivals.error);
     r->sides.has_changed = false;
-    r->sides.is_saving = true;
+    r->sides.has_saved_mark = has_mark;
+    r->sides.running_saves++;
     disk_write(r->params.disk, DISK_LOG, &s->op);
 }
 
 /* ---- choosing a side ---- */
 
-static void side_add(struct side *side, uint32_t node, struct side_size size, uint32_t rolled_back) {
+static void side_add(struct history_side *side, uint32_t node, struct side_size size, uint32_t rolled_back) {
     if (side->lowest_node == 0) {
         side->lowest_node = node;
     }
@@ -155,7 +159,7 @@ static void side_add(struct side *side, uint32_t node, struct side_size size, ui
 static bool gives_way(const struct roster *r, uint32_t rolled_back) {
     const struct peers *peers = r->params.peers;
     const struct side_size own_size = peers_own_side(peers);
-    struct side own = {0}, other = {0};
+    struct history_side own = {0}, other = {0};
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *member = members_at(r->members, i);
         if (rollback_behind(r, member) != 0) {

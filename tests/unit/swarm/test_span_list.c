@@ -1,5 +1,5 @@
 /* The spans of incarnations: their contradictions, their limits and their stored form. */
-#include "node/peers/span_list.h"
+#include "node/peers/span_list_internal.h"
 #include "node/swarm/rescue/side_choice_internal.h"
 #include "tests/unit/test.h"
 
@@ -61,12 +61,22 @@ TEST(a_merge_only_adds_knowledge) {
 
 TEST(a_node_keeps_its_newest_spans) {
     struct span_list list = {0};
-    for (uint64_t number = 1; number <= SPANS_OF_NODE_MAX + 1; number++) {
+    for (uint64_t number = 1; number <= SPANS_IN_SET_MAX + 1; number++) {
         assert_true(span_list_merge(&list, SPAN(number, number, number, number)));
     }
-    assert_int_equal(list.count, SPANS_OF_NODE_MAX);
+    assert_int_equal(list.count, SPANS_IN_SET_MAX);
     assert_false(span_list_merge(&list, SPAN(1, 1, 1, 1)));
-    assert_int_equal(list.spans[0].life.number, SPANS_OF_NODE_MAX + 1);
+    assert_int_equal(list.spans[0].life.number, SPANS_IN_SET_MAX + 1);
+}
+
+TEST(later_restarts_do_not_erase_a_conflict) {
+    struct span_list list = list_of(LONE(6, 66, 100, 900));
+    for (uint32_t turn = 0; turn < 40 * PEER_SPANS_MAX; turn++) {
+        const uint32_t node = 1 + turn % 100;
+        (void)span_list_merge(&list, &(const struct incarnation_span){node, {7 + turn, 1}, 900, 900, false});
+    }
+    assert_int_equal(list.count, PEER_SPANS_MAX);
+    assert_true(span_list_conflict(&list, SPAN(5, 55, 10, 101)));
 }
 
 TEST(a_full_list_keeps_a_span_of_every_node_and_fits_its_frame) {
@@ -109,8 +119,8 @@ TEST(the_row_keeps_its_layout) {
 
 TEST(exactly_one_of_two_sides_gives_way) {
     for (uint32_t bits = 0; bits < 1u << 6; bits++) {
-        const struct side a = {1 + (bits & 1), bits >> 1 & 1, bits >> 2 & 1, 1};
-        const struct side b = {1 + (bits >> 3 & 1), bits >> 4 & 1, bits >> 5 & 1, 2};
+        const struct history_side a = {1 + (bits & 1), bits >> 1 & 1, bits >> 2 & 1, 1};
+        const struct history_side b = {1 + (bits >> 3 & 1), bits >> 4 & 1, bits >> 5 & 1, 2};
         assert_true(side_gives_way(&a, &b) != side_gives_way(&b, &a));
         if (a.steady_nodes != b.steady_nodes) {
             assert_true(side_gives_way(&a, &b) == (a.steady_nodes < b.steady_nodes));

@@ -1,11 +1,11 @@
 /* The known spans of the members' incarnations, and the contradictions among them. It is pure; HISTORIES.md gives the
  * rules. */
-#ifndef SHOAL_SPAN_LIST_H
-#define SHOAL_SPAN_LIST_H
+#ifndef SHOAL_SPAN_LIST_INTERNAL_H
+#define SHOAL_SPAN_LIST_INTERNAL_H
 
 #include "node/wire/peer.h"
 
-#define SPANS_OF_NODE_MAX 32
+#define SPANS_IN_SET_MAX 32 /* the witnessed spans of one node, or its unwitnessed ones */
 
 /* All zeros is an empty list. */
 struct span_list {
