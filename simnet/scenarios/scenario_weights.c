@@ -51,8 +51,8 @@ static void set_capacity(struct sim_fixture *d, uint32_t host, uint64_t bytes) {
     fixture_run_for(d, SETTLE_MS);
 }
 
-/* The last host is the office. It joins last, so no row records that the swarm has had two zones. */
-static struct sim_fixture *found(struct script *s, struct fixture_options options) {
+/* The hosts up to `office` join. It joins last, so no row records that the swarm has had two zones. */
+static struct sim_fixture *found(struct script *s, struct fixture_options options, uint32_t office) {
     options.founders = 1;
     options.bits = BITS;
     options.out_after_ms = OUT_AFTER_MS;
@@ -61,10 +61,10 @@ static struct sim_fixture *found(struct script *s, struct fixture_options option
     restart_with(d, 1, HOME_BYTES);
     script_require(s, fixture_ready(d, 1, SETTLE_MS), "the founder starts");
     if (!options.layout) {
-        swarm_node(&d->stage.swarm, options.nodes)->zone = "office";
+        swarm_node(&d->stage.swarm, office)->zone = "office";
     }
-    for (uint32_t host = 2; host <= options.nodes; host++) {
-        sim_disk_resize(fixture_host(d, host), host == options.nodes ? OFFICE_BYTES : HOME_BYTES);
+    for (uint32_t host = 2; host <= office; host++) {
+        sim_disk_resize(fixture_host(d, host), host == office ? OFFICE_BYTES : HOME_BYTES);
         fixture_join(d, host, 1);
         script_require(s, fixture_ready(d, host, SETTLE_MS), "the new node starts");
     }
@@ -74,12 +74,12 @@ static struct sim_fixture *found(struct script *s, struct fixture_options option
         script_require(s, fixture_put(d, 1, name, FILE_BYTES) == 0, "the swarm stores a file");
     }
     fixture_run_for(d, SETTLE_MS);
-    script_require(s, count_votes(d, options.nodes) == ARCS, "the office has all arcs");
+    script_require(s, count_votes(d, office) == ARCS, "the office has all arcs");
     return d;
 }
 
 static struct sim_fixture *with_office(struct script *s) {
-    return found(s, (struct fixture_options){.nodes = OFFICE});
+    return found(s, (struct fixture_options){.nodes = OFFICE}, OFFICE);
 }
 
 static void expect_all_arcs(struct sim_fixture *d, uint32_t host, const char *event) {
@@ -108,7 +108,7 @@ void scenario_weight_shrinks(struct script *s) {
 
 /* Five replicas fit on three hosts, but the fourth has a copy of every arc. */
 void scenario_weight_host(struct script *s) {
-    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 7, .replicas = 5, .layout = "aabbccd"});
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 7, .replicas = 5, .layout = "aabbccd"}, 7);
     restart_with(d, 7, SHRUNK_BYTES);
     expect_all_arcs(d, 7, "a restart on a smaller disk");
     restart_with(d, 1, 4 * HOME_BYTES);
@@ -145,6 +145,40 @@ void scenario_weight_absence(struct script *s) {
     fixture_run_for(d, REACTION_MS);
     fixture_start(d, OFFICE);
     expect_all_arcs(d, OFFICE, "other disks have grown while it was out");
+    fixture_end(d);
+}
+
+/* The smaller disk costs no zone among the three nodes that would remain. */
+void scenario_weight_drain(struct script *s) {
+    struct sim_fixture *d = with_office(s);
+    const uint32_t drained = row_of(d, 2).node;
+    script_require(s, fixture_member(d, 1, CLIENT_DRAIN, drained, false) == 0, "a drain starts");
+    fixture_crash(d, 3, SIM_CRASH_POWER); /* so that the drain cannot end */
+    restart_with(d, OFFICE, SHRUNK_BYTES);
+    fixture_run_for(d, OUT_AFTER_MS / 2);
+    script_require(s, fixture_member(d, 1, CLIENT_DRAIN_STOP, drained, false) == 0, "the drain is cancelled");
+    fixture_start(d, 3);
+    expect_all_arcs(d, OFFICE, "a restart on a smaller disk during a drain");
+    fixture_end(d);
+}
+
+/* Three nodes have all arcs whatever their weights, so the smaller disk passes its trial. */
+void scenario_weight_join(struct script *s) {
+    const uint32_t office = 3, newcomer = 4;
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = newcomer}, office);
+    restart_with(d, office, SHRUNK_BYTES);
+    fixture_run_for(d, SETTLE_MS);
+    script_require(s, row_of(d, office).capacity == SHRUNK_BYTES, "the smaller disk reaches the table");
+    fixture_crash(d, office, SIM_CRASH_POWER);
+    fixture_run_for(d, 3 * OUT_AFTER_MS);
+    script_require(s, row_of(d, office).state == MEMBER_OUT, "the office is out");
+
+    sim_disk_resize(fixture_host(d, newcomer), HOME_BYTES);
+    fixture_join(d, newcomer, 1);
+    script_require(s, fixture_ready(d, newcomer, SETTLE_MS), "the new node starts");
+    fixture_run_for(d, SETTLE_MS);
+    fixture_start(d, office);
+    expect_all_arcs(d, office, "a join while it was out");
     fixture_end(d);
 }
 

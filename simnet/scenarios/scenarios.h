@@ -591,6 +591,8 @@
     X(weight_host, "weight-host", "I25, the same for a host, and other disks grow")                                    \
     X(weight_together, "weight-together", "I25, several disks are larger after one power cut")                         \
     X(weight_absence, "weight-absence", "I25, disks grow while the only node of a zone is out")                        \
+    X(weight_drain, "weight-drain", "I25, the only disk of a zone shrinks during a drain that is then cancelled")      \
+    X(weight_join, "weight-join", "I25, a node joins while the only node of a zone is small and out")                  \
     X(weight_operator, "weight-operator", "a capacity that an operator sets is obeyed, but no shortage of space")      \
     X(advice_dead_host, "advice-dead-host", "I27, a server that is out beside a witness degrades the swarm")           \
     X(advice_full_servers, "advice-full-servers", "two full servers and a witness get the nodes that they need")       \

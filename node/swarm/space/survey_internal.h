@@ -53,10 +53,12 @@ struct swarm_layout {
     uint32_t node; /* gets `role`; 0: none */
     enum member_role role;
     bool is_trial; /* with the fits in `trial`; otherwise with the anticipated spaces and no limits */
-    bool is_whole; /* a trial without limits, in which the members that are out have returned */
+    bool is_whole; /* a trial without limits, in which the members that are out or draining are up again */
 };
 /* NULL: no member other than a witness serves, or memory is short. The caller frees the result. */
 struct placement *survey_place(const struct space_survey *s, struct swarm_layout layout);
+/* The same for the present table, once the members that are out have returned. A joining node may call it. */
+struct placement *survey_place_returned(const struct roster *r);
 
 struct layout_outlook {
     uint64_t holds_bytes;    /* of files with all their copies, until the first node is full */
