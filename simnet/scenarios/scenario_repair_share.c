@@ -18,13 +18,15 @@
 #define SETTLE_MS 400 /* The running fetches end within this time. */
 #define SOON_MS 30000
 #define NEW_FILES 10
+#define BALLAST_CONTENT 1000000
 #define MIB (UINT64_C(1) << 20)
 
 enum load { LOAD_NONE, LOAD_LIGHT, LOAD_WRITES, LOAD_READS };
 
 struct filling {
     struct sim_fixture *fixture;
-    uint32_t group; /* that the load writes to */
+    uint32_t group;     /* that the load writes to */
+    uint32_t sample_ms; /* over which a rate is measured */
 };
 
 static struct node *node_of(const struct filling *f, uint32_t host) {
@@ -45,17 +47,32 @@ static void limit_links(const struct filling *f, uint32_t bytes_per_ms) {
     }
 }
 
+/* These files only prolong the filling. The history has no space for them, so they get a bucket that it does not list.
+ */
+static void put_ballast(const struct filling *f, uint32_t files) {
+    struct script *s = f->fixture->script;
+    struct fixture_untracked *put = fixture_alloc(f->fixture, sizeof(*put));
+    for (uint32_t i = 0; i < files && !s->failed; i++) {
+        struct user_request request = {.kind = USER_PUT, .content = BALLAST_CONTENT + i, .size = CHUNKY};
+        (void)snprintf(request.name, sizeof(request.name), "ballast/%" PRIu32, i);
+        fixture_untracked(f->fixture, 1, &request, put);
+        fixture_wait_untracked(f->fixture, put);
+        script_expect(s, put->result.status == 0, "the put of %s fails", request.name);
+    }
+}
+
 /* With four replicas the new node adds a copy to every arc. With three it only takes over copies. */
-static struct filling begin_filling(struct script *s, uint32_t replicas, int files) {
+static struct filling begin_filling(struct script *s, uint32_t replicas, int files, uint32_t ballast) {
     const struct fixture_options options = {
         .nodes = NEWCOMER, .founders = FOUNDERS, .bits = 3, .replicas = replicas, .near = true, .unique = true};
-    struct filling f = {.fixture = sim_fixture_new(s, &options), .group = 1};
+    struct filling f = {.fixture = sim_fixture_new(s, &options), .group = 1, .sample_ms = PACE_PERIOD_MS};
     for (int i = 0; i < files; i++) {
         char name[USER_NAME_SIZE];
         (void)snprintf(name, sizeof(name), "file%d", i);
         const int rc = fixture_put(f.fixture, 1, name, CHUNKY);
         script_expect(s, rc == 0, "the put of %s fails: %s", name, err_name(rc));
     }
+    put_ballast(&f, ballast);
     fixture_run_for(f.fixture, SOON_MS);
     limit_links(&f, LINK_BYTES_PER_MS);
     fixture_join(f.fixture, NEWCOMER, 1);
@@ -130,7 +147,7 @@ static void run_load(const struct filling *f, enum load load, uint32_t lasts_ms)
     }
 }
 
-/* Returns the chunks that the new node fetches in one period. */
+/* Returns the chunks that the new node fetches in one sample. */
 static uint64_t rate_beside(const struct filling *f, enum load load) {
     struct script *s = f->fixture->script;
     run_load(f, load, SETTLE_MS);
@@ -138,9 +155,9 @@ static uint64_t rate_beside(const struct filling *f, enum load load) {
         return 0;
     }
     const uint64_t before = node_metrics(node_of(f, NEWCOMER))->chunks_repaired;
-    run_load(f, load, PACE_PERIOD_MS);
+    run_load(f, load, f->sample_ms);
     const uint64_t count = node_metrics(node_of(f, NEWCOMER))->chunks_repaired - before;
-    script_log(s, "%" PRIu64 " chunks in a period beside load %d", count, (int)load);
+    script_log(s, "%" PRIu64 " chunks in a sample beside load %d", count, (int)load);
     return count;
 }
 
@@ -164,7 +181,8 @@ static bool a_source_shows_limit(const struct filling *f) {
 }
 
 void scenario_rebuild_share(struct script *s) {
-    const struct filling f = begin_filling(s, NEWCOMER, 480);
+    struct filling f = begin_filling(s, NEWCOMER, 440, 1500);
+    f.sample_ms = 4 * PACE_PERIOD_MS; /* The rate of a single period varies by a third. */
     for (uint32_t host = 1; host <= FOUNDERS; host++) {
         set_priority(&f, host, CLIENT_PRIORITY_BACKGROUND); /* Only the new node yields. */
     }
@@ -222,7 +240,7 @@ static void leave_little_space(const struct filling *f) {
 }
 
 void scenario_rebuild_new_chunks(struct script *s) {
-    const struct filling f = begin_filling(s, NEWCOMER, 440);
+    const struct filling f = begin_filling(s, NEWCOMER, 440, 0);
     const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = CLIENT_BANDWIDTH_MIN};
     fixture_run_for(f.fixture, PACE_PERIOD_MS);
     (void)fixture_exchange(f.fixture, NEWCOMER, &limit);
@@ -243,7 +261,7 @@ void scenario_rebuild_new_chunks(struct script *s) {
 
 /* The clients write to an arc that the new node does not get, so only its sources see them. */
 void scenario_rebalance_share(struct script *s) {
-    struct filling f = begin_filling(s, FOUNDERS, 480);
+    struct filling f = begin_filling(s, FOUNDERS, 480, 0);
     const uint64_t idle = rate_beside(&f, LOAD_NONE);
     while (!s->failed && groups_places(node_groups(node_of(&f, 1)), f.group, number_of(&f, NEWCOMER))) {
         f.group++;
