@@ -91,10 +91,10 @@ static void write_frame(const struct peers *p, const struct incarnation_span *sp
     buf_release(&list);
 }
 
-static void broadcast(struct peers *p, const struct incarnation_span *spans, uint32_t count) {
+static void broadcast(struct peers *p, const struct incarnation_span *span) {
     struct buf frame;
     buf_init(&frame, PEER_BODY_MAX);
-    write_frame(p, spans, count, &frame);
+    write_frame(p, span, 1, &frame);
     CHECK(!frame.error);
     peers_broadcast(p, &frame);
     buf_release(&frame);
@@ -121,7 +121,7 @@ void peers_note_acting(struct peers *p, bool is_unwitnessed) {
     p->acting = is_unwitnessed ? ACTING_UNWITNESSED : ACTING_WITNESSED;
     (void)span_list_merge(&p->spans, &own);
     report_change(p, 0);
-    broadcast(p, &own, 1);
+    broadcast(p, &own);
 }
 
 bool peers_acts_unwitnessed(const struct peers *p) {
@@ -155,7 +155,6 @@ static void close_lanes(struct link *const links[LANES]) {
     }
 }
 
-/* Any other open session may date from before its two ends chose their sides, so those peers get the spans again. */
 static void part_from(struct peer *peer, uint32_t rolled_back, struct side_size side) {
     struct peers *p = peer->peers;
     struct known_incarnation *known = incarnation_of(p, peer->node);
@@ -169,9 +168,19 @@ static void part_from(struct peer *peer, uint32_t rolled_back, struct side_size 
         return;
     }
     close_lanes(peer->out);
-    broadcast(p, p->spans.spans, p->spans.count);
     peer_suspected(peer);
     report_change(p, peer->node);
+}
+
+/* Every conflict has an unwitnessed span. So a new one goes to all open sessions, which may date from before their ends
+ * chose their sides. Returns whether the list has changed. */
+static bool adopt_span(struct peers *p, const struct incarnation_span *span) {
+    const bool had_mark = span_list_has_mark(&p->spans, span);
+    const bool has_changed = span_list_merge(&p->spans, span);
+    if (!had_mark && span_list_has_mark(&p->spans, span)) {
+        broadcast(p, span);
+    }
+    return has_changed;
 }
 
 /* A node takes no report about itself. Its own spans describe its directory, which may be the old one. */
@@ -182,7 +191,7 @@ static void adopt(struct peer *peer, const struct span_list *reported) {
     known->rolled_back = 0;
     for (const struct incarnation_span *span = reported->spans; span < reported->spans + reported->count; span++) {
         if (span->node != p->self) {
-            has_changed |= span_list_merge(&p->spans, span);
+            has_changed |= adopt_span(p, span);
         }
     }
     if (has_changed) {

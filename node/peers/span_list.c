@@ -64,6 +64,11 @@ static bool insert(struct span_list *list, const struct incarnation_span *span) 
     return find(list, span) != NULL;
 }
 
+bool span_list_has_mark(const struct span_list *list, const struct incarnation_span *span) {
+    const uint32_t at = position_of(list, span);
+    return at < list->count && !precedes(span, &list->spans[at]) && list->spans[at].is_unwitnessed;
+}
+
 bool span_list_raise(struct span_list *list, uint32_t node, const struct incarnation_mark *mark) {
     struct incarnation_span *known = find(list, &(const struct incarnation_span){.node = node, .life = mark->life});
     if (!known || known->last >= mark->record) {

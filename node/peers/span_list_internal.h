@@ -16,6 +16,8 @@ struct span_list {
 /* Adds the span, or its news about a known one. A full list keeps the newest spans of each node. Returns whether the
  * list has changed. */
 bool span_list_merge(struct span_list *list, const struct incarnation_span *span);
+/* Returns whether the list knows the incarnation of `span` as unwitnessed. */
+bool span_list_has_mark(const struct span_list *list, const struct incarnation_span *span);
 /* Raises the counter of a known span to that of the mark. Returns whether it was lower. */
 bool span_list_raise(struct span_list *list, uint32_t node, const struct incarnation_mark *mark);
 /* Returns whether `span` and a span of the list belong to two histories of their node. */

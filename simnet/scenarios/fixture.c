@@ -11,6 +11,7 @@
 #include "crypto/minmax.h"
 #include "node/store/store.h"
 #include "simnet/runner/losses.h"
+#include "simnet/swarm/checker.h"
 #include "simnet/swarm/storage.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
@@ -550,6 +551,17 @@ void fixture_hang_one(struct sim_fixture *d, uint32_t node, enum disk_env env, u
         script_log(d->script, "environment %d of node %" PRIu32 " hangs for %" PRIu64 " ms", (int)env, node, ms);
         sim_disk_hang_one(fixture_host(d, node), env, sim_now_us(sim_of(d)) + ms * SIM_MS);
     }
+}
+
+uint32_t fixture_count_votes(struct sim_fixture *d, uint32_t node) {
+    struct swarm *w = &d->stage.swarm;
+    uint32_t count = 0;
+    for (uint32_t group = 1; group <= 1u << w->bits; group++) {
+        const struct raft_config *config = checker_config(w->raft_checker, group);
+        const struct raft_replica *row = raft_config_find_node(config, swarm_node(w, node)->number);
+        count += row && (row->flags & RAFT_VOTER);
+    }
+    return count;
 }
 
 void fixture_slow(struct sim_fixture *d, enum disk_env env, uint32_t factor) {

@@ -137,6 +137,7 @@ void fixture_pause_one(struct sim_fixture *d, uint32_t node, uint64_t ms);
 void fixture_hang(struct sim_fixture *d, uint32_t node, uint64_t ms);
 void fixture_hang_one(struct sim_fixture *d, uint32_t node, enum disk_env env, uint64_t ms);
 void fixture_slow(struct sim_fixture *d, enum disk_env env, uint32_t factor); /* On all hosts. */
+uint32_t fixture_count_votes(struct sim_fixture *d, uint32_t node);           /* The arcs in which it is a voter. */
 /* Copies the host's stores. Free the copy with sim_copy_free. */
 struct sim_copy *fixture_copy(struct sim_fixture *d, uint32_t node);
 /* Cuts the node's power, and waits until node 1 sees it out and the groups have had the time to replace it. */

@@ -20,16 +20,6 @@
 #define SETTLE_MS 30000
 #define RARE_LOOKS_MS 6000
 
-static uint32_t count_votes(struct sim_fixture *d, uint32_t host) {
-    uint32_t count = 0;
-    for (uint32_t group = 1; group <= ARCS; group++) {
-        const struct raft_config *config = checker_config(d->stage.swarm.raft_checker, group);
-        const struct raft_replica *row = raft_config_find_node(config, swarm_node(&d->stage.swarm, host)->number);
-        count += row && (row->flags & RAFT_VOTER);
-    }
-    return count;
-}
-
 static void join_with(struct sim_fixture *d, uint32_t host, uint64_t disk_bytes) {
     sim_disk_resize(fixture_host(d, host), disk_bytes);
     fixture_join(d, host, 1);
@@ -76,9 +66,9 @@ void scenario_limit_zones(struct script *s) {
     for (uint32_t host = 2; host <= 4; host++) {
         join_with(d, host, host == 3 ? SMALL_BYTES : SMALL_BYTES / 8 * 7);
     }
-    script_require(s, count_votes(d, 1) + count_votes(d, 3) == 2 * ARCS, "every arc is in three zones");
+    script_require(s, fixture_count_votes(d, 1) + fixture_count_votes(d, 3) == 2 * ARCS, "every arc is in three zones");
     script_expect(s, fill(d, FILES, PAUSE_MS) == ERR_NO_SPACE, "the disks do not fill up");
-    script_expect(s, count_votes(d, 1) + count_votes(d, 3) == 2 * ARCS, "an arc has lost a zone");
+    script_expect(s, fixture_count_votes(d, 1) + fixture_count_votes(d, 3) == 2 * ARCS, "an arc has lost a zone");
     enlarge_and_end(d);
 }
 
@@ -86,7 +76,7 @@ void scenario_limit_founder(struct script *s) {
     struct sim_fixture *d = found(s, 2);
     join_with(d, 2, 8 * SMALL_BYTES);
     script_expect(s, fill(d, FILES, PAUSE_MS) == ERR_NO_SPACE, "the founder does not fill up");
-    script_expect(s, count_votes(d, 1) == ARCS, "an arc has lost its second copy");
+    script_expect(s, fixture_count_votes(d, 1) == ARCS, "an arc has lost its second copy");
     enlarge_and_end(d);
 }
 
@@ -94,7 +84,7 @@ void scenario_limit_second(struct script *s) {
     struct sim_fixture *d = found(s, 2);
     join_with(d, 2, SMALL_BYTES / 2);
     script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == ERR_NO_SPACE, "the second node does not fill up");
-    script_expect(s, count_votes(d, 2) == ARCS, "an arc has lost its second copy");
+    script_expect(s, fixture_count_votes(d, 2) == ARCS, "an arc has lost its second copy");
     script_expect(s, fixture_replicas(d, 1, 1) == 0, "the operator cannot choose fewer copies");
     fixture_run_for(d, SETTLE_MS);
     script_expect(s, fill(d, FILES / 10, PAUSE_MS) == 0, "a put fails with one copy");
@@ -108,10 +98,10 @@ void scenario_limit_early(struct script *s) {
     script_require(s, fill(d, FILES / 2, 0) == 0, "the founder has more data than the new node can hold");
     d->stage.swarm.look_every_ms = RARE_LOOKS_MS;
     join_with(d, 2, SMALL_BYTES / 2);
-    const uint32_t votes = count_votes(d, 2);
+    const uint32_t votes = fixture_count_votes(d, 2);
     script_expect(s, votes > 0, "the new node takes no part of its share");
     script_expect(s, fill(d, FILES * 2 / 3, 0) == 0, "a put fails that the founder has the space for");
-    script_expect(s, count_votes(d, 2) == votes, "an arc has lost its second copy");
+    script_expect(s, fixture_count_votes(d, 2) == votes, "an arc has lost its second copy");
     enlarge_and_end(d);
 }
 
@@ -120,7 +110,7 @@ static void restart_short_of_space(struct sim_fixture *d, uint64_t free_bytes, u
     script_require(s, fixture_replicas(d, 1, 1) == 0, "the swarm keeps one copy");
     sim_disk_resize(fixture_host(d, 1), 4 * SMALL_BYTES);
     join_with(d, 2, 4 * SMALL_BYTES);
-    script_require(s, count_votes(d, 2) > 0, "the second node has arcs");
+    script_require(s, fixture_count_votes(d, 2) > 0, "the second node has arcs");
     fixture_crash(d, 2, SIM_CRASH_POWER);
     sim_disk_fill(fixture_host(d, 2), disk_budget_reserve(4 * SMALL_BYTES) + free_bytes);
     fixture_start(d, 2);
@@ -148,7 +138,7 @@ void scenario_limit_witness(struct script *s) {
     join_with(d, 3, SMALL_BYTES / 2);
     sim_disk_fill(fixture_host(d, 3), disk_budget_reserve(SMALL_BYTES / 2) + WITNESS_FREE_BYTES);
     script_expect(s, fill(d, FILES * 2 / 3, PAUSE_MS) == ERR_NO_SPACE, "the witness does not fill up");
-    script_expect(s, count_votes(d, 2) == ARCS, "an arc has lost its second copy");
+    script_expect(s, fixture_count_votes(d, 2) == ARCS, "an arc has lost its second copy");
     enlarge_and_end(d);
 }
 
@@ -176,10 +166,10 @@ void scenario_limit_unused(struct script *s) {
     join_with(d, 2, SMALL_BYTES);
     join_with(d, 3, SMALL_BYTES);
     join_with(d, 4, SMALL_BYTES);
-    script_require(s, count_votes(d, 1) == ARCS, "the weights give node 1 all arcs");
+    script_require(s, fixture_count_votes(d, 1) == ARCS, "the weights give node 1 all arcs");
     sim_disk_fill(fixture_host(d, 4), disk_budget_reserve(SMALL_BYTES) + WITNESS_FREE_BYTES / 2);
     script_expect(s, fill(d, FILES / 2, PAUSE_MS) == 0, "a put fails although node 2 has space");
-    script_require(s, count_votes(d, 1) < ARCS, "node 1 gives up arcs");
+    script_require(s, fixture_count_votes(d, 1) < ARCS, "node 1 gives up arcs");
     fixture_abandon(d);
 }
 
@@ -190,14 +180,14 @@ void scenario_limit_weight(struct script *s) {
     for (uint32_t host = 2; host <= 4; host++) {
         join_with(d, host, SMALL_BYTES);
     }
-    script_require(s, fill(d, FILES / 8, 0) == 0 && count_votes(d, 3) == ARCS, "every arc is in three zones");
+    script_require(s, fill(d, FILES / 8, 0) == 0 && fixture_count_votes(d, 3) == ARCS, "every arc is in three zones");
     sim_disk_fill(fixture_host(d, 3), disk_budget_reserve(SMALL_BYTES));
     fixture_run_for(d, 4 * SETTLE_MS);
-    script_expect(s, count_votes(d, 3) == ARCS, "an arc has lost a zone");
+    script_expect(s, fixture_count_votes(d, 3) == ARCS, "an arc has lost a zone");
     sim_disk_resize(fixture_host(d, 2), 8 * SMALL_BYTES);
     sim_disk_resize(fixture_host(d, 4), 8 * SMALL_BYTES);
     fixture_run_for(d, 3 * SETTLE_MS);
-    script_expect(s, count_votes(d, 3) == ARCS, "an arc has lost a zone to larger disks");
+    script_expect(s, fixture_count_votes(d, 3) == ARCS, "an arc has lost a zone to larger disks");
     enlarge_and_end(d);
 }
 
@@ -212,7 +202,7 @@ void scenario_limit_void(struct script *s) {
     struct sim_fixture *d = found(s, 2);
     bool *is_committed = fixture_alloc(d, sizeof(*is_committed));
     join_with(d, 2, SMALL_BYTES);
-    script_require(s, count_votes(d, 2) == ARCS, "the second node has all arcs");
+    script_require(s, fixture_count_votes(d, 2) == ARCS, "the second node has all arcs");
     if (!s->failed) {
         const struct node *node = swarm_node(&d->stage.swarm, 2)->node;
         struct command command = {.kind = COMMAND_MEMBER_SET, .u.member = *members_find(node_members(node), 2)};
@@ -222,7 +212,7 @@ void scenario_limit_void(struct script *s) {
         groups_command(node_groups(node), GROUPS_ROOT, &command, SETTLE_MS, limit_committed, is_committed);
         fixture_run_for(d, RARE_LOOKS_MS);
         script_require(s, *is_committed, "the limit is in the table");
-        script_expect(s, count_votes(d, 2) == ARCS, "an arc has lost its second copy");
+        script_expect(s, fixture_count_votes(d, 2) == ARCS, "an arc has lost its second copy");
     }
     enlarge_and_end(d);
 }
@@ -261,9 +251,9 @@ void scenario_limit_new_witness(struct script *s) {
     coded_fill_disk(d, 2, true);
     script_require(s, fill(d, FILES / 8, 0) == 0, "two voters store the files");
     join_with(d, 4, 8 * SMALL_BYTES);
-    script_expect(s, count_votes(d, 3) == ARCS, "new files have only one voter that keeps them");
+    script_expect(s, fixture_count_votes(d, 3) == ARCS, "new files have only one voter that keeps them");
     coded_fill_disk(d, 2, false);
     fixture_run_for(d, SETTLE_MS);
-    script_expect(s, count_votes(d, 4) == ARCS, "the witness gets no vote once the server has space");
+    script_expect(s, fixture_count_votes(d, 4) == ARCS, "the witness gets no vote once the server has space");
     fixture_end(d);
 }

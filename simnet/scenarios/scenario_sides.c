@@ -86,7 +86,8 @@ static void cut_from(struct sim_fixture *d, uint32_t node, uint32_t a, uint32_t 
     fixture_cut(d, node, b, is_cut);
 }
 
-/* Nodes 4 and 5 were down throughout. They connect to each other before either knows of the rollback. */
+/* Nodes 4 and 5 were down throughout. They connect to each other before either knows of the rollback. Each then reaches
+ * only one history, so their session is the only path between the two. */
 void scenario_sides_bystanders(struct script *s) {
     enum { FIRST = 4, SECOND };
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 4});
@@ -108,9 +109,11 @@ void scenario_sides_bystanders(struct script *s) {
     fixture_cut(d, KEEPER, SECOND, true);
     fixture_start(d, KEEPER);
     sides_restart(d, ABSENT);
+    const struct peers *peers = node_peers(swarm_node(&d->stage.swarm, FIRST)->node);
+    const bool has_parted = !peers_alive(peers, SECOND) || !peers_alive(peers, KEEPER);
+    script_expect(s, has_parted, "a chain of sessions connects the two histories");
     fixture_cut(d, FIRST, ABSENT, false);
     fixture_run_for(d, SOON_MS);
-    const struct peers *peers = node_peers(swarm_node(&d->stage.swarm, FIRST)->node);
     script_require(s, peers_other_history(peers, ABSENT) == COPY, "the first bystander meets the other history");
     script_expect(s, !peers_alive(peers, SECOND), "a session connects the two histories");
     fixture_abandon(d);

@@ -22,16 +22,6 @@
 #define SETTLE_MS 30000
 #define REACTION_MS 100000 /* A node waits for a minute before it follows other programs' files. */
 
-static uint32_t count_votes(struct sim_fixture *d, uint32_t host) {
-    uint32_t count = 0;
-    for (uint32_t group = 1; group <= ARCS; group++) {
-        const struct raft_config *config = checker_config(d->stage.swarm.raft_checker, group);
-        const struct raft_replica *row = raft_config_find_node(config, swarm_node(&d->stage.swarm, host)->number);
-        count += row && (row->flags & RAFT_VOTER);
-    }
-    return count;
-}
-
 static struct member row_of(struct sim_fixture *d, uint32_t host) {
     if (d->script->failed) {
         return (struct member){0};
@@ -74,7 +64,7 @@ static struct sim_fixture *found(struct script *s, struct fixture_options option
         script_require(s, fixture_put(d, 1, name, FILE_BYTES) == 0, "the swarm stores a file");
     }
     fixture_run_for(d, SETTLE_MS);
-    script_require(s, count_votes(d, office) == ARCS, "the office has all arcs");
+    script_require(s, fixture_count_votes(d, office) == ARCS, "the office has all arcs");
     return d;
 }
 
@@ -84,7 +74,7 @@ static struct sim_fixture *with_office(struct script *s) {
 
 static void expect_all_arcs(struct sim_fixture *d, uint32_t host, const char *event) {
     fixture_run_for(d, REACTION_MS);
-    const uint32_t votes = count_votes(d, host);
+    const uint32_t votes = fixture_count_votes(d, host);
     script_expect(d->script, votes == ARCS, "the office has only %" PRIu32 " arcs after %s", votes, event);
 }
 
@@ -99,10 +89,10 @@ void scenario_weight_shrinks(struct script *s) {
     restart_with(d, 2, SHRUNK_BYTES);
     fixture_run_for(d, SETTLE_MS);
     script_expect(s, row_of(d, 2).capacity == SHRUNK_BYTES, "a harmless capacity does not reach the table");
-    script_expect(s, count_votes(d, 2) < ARCS / 2, "a small disk at home keeps its share");
+    script_expect(s, fixture_count_votes(d, 2) < ARCS / 2, "a small disk at home keeps its share");
 
     set_capacity(d, OFFICE, SHRUNK_BYTES / 4);
-    script_expect(s, count_votes(d, OFFICE) < ARCS / 2, "the operator's capacity is ignored");
+    script_expect(s, fixture_count_votes(d, OFFICE) < ARCS / 2, "the operator's capacity is ignored");
     fixture_end(d);
 }
 
@@ -197,6 +187,6 @@ void scenario_weight_operator(struct script *s) {
         sim_disk_resize(fixture_host(d, host), 4 * HOME_BYTES);
         set_capacity(d, host, 3 * HOME_BYTES);
     }
-    script_expect(s, count_votes(d, OFFICE) < ARCS, "the operator's higher capacities are ignored");
+    script_expect(s, fixture_count_votes(d, OFFICE) < ARCS, "the operator's higher capacities are ignored");
     fixture_end(d);
 }

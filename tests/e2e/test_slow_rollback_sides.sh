@@ -39,6 +39,18 @@ put_second() { # N
     echo second | put "$1" - second >/dev/null 2>&1
 }
 
+# Leaves node 1 down with one history, and the two others running with a second.
+fork_beside_down() {
+    new_swarm 3 "one $steady" "two $steady" "three $steady"
+    store old 4 100000
+    await_status 1 "all nodes have the files" settled
+    stop_node 3
+    roll_back 1 2
+    restart 2
+    restart 3
+    wait_for 60 "a put in the second history" put_second 2
+}
+
 # Follows the advice to end the history of node 1.
 reclaim_first() {
     advises 2 degraded 'node 2 was rolled back.*node 1 may have the only copy of changes in arcs 0, 1, 2 and 5 others' \
@@ -87,14 +99,7 @@ beside_out() {
 }
 
 beside_down() {
-    new_swarm 3 "one $steady" "two $steady" "three $steady"
-    store old 4 100000
-    await_status 1 "all nodes have the files" settled
-    stop_node 3
-    roll_back 1 2
-    restart 2
-    restart 3
-    wait_for 60 "a put in the second history" put_second 2
+    fork_beside_down
     restart 1
     reclaim_first
     ok "beside a node that was only down, the advice brings all files back"
@@ -137,14 +142,7 @@ smaller_side() {
 
 # The operator removes the dead node, and its machine is repaired after all.
 removed_keeper() {
-    new_swarm 3 "one $steady" "two $steady" "three $steady"
-    store old 4 100000
-    await_status 1 "all nodes have the files" settled
-    stop_node 3
-    roll_back 1 2
-    restart 2
-    restart 3
-    wait_for 60 "a put in the second history" put_second 2
+    fork_beside_down
     join 4 2 --host four
     wait_for 60 "the removal" shoal 2 remove 1 >"$work/remove" 2>&1
     restart 1
