@@ -86,6 +86,10 @@ static void cut_from(struct sim_fixture *d, uint32_t node, uint32_t a, uint32_t 
     fixture_cut(d, node, b, is_cut);
 }
 
+static bool is_rival(const struct peers *peers, uint32_t node) {
+    return peers_other_history(peers, node) == COPY && !peers_alive(peers, node);
+}
+
 /* Nodes 4 and 5 were down throughout. They connect to each other before either knows of the rollback. Each then reaches
  * only one history, so their session is the only path between the two. */
 void scenario_sides_bystanders(struct script *s) {
@@ -109,13 +113,10 @@ void scenario_sides_bystanders(struct script *s) {
     fixture_cut(d, KEEPER, SECOND, true);
     fixture_start(d, KEEPER);
     sides_restart(d, ABSENT);
-    const struct peers *peers = node_peers(swarm_node(&d->stage.swarm, FIRST)->node);
-    const bool has_parted = !peers_alive(peers, SECOND) || !peers_alive(peers, KEEPER);
-    script_expect(s, has_parted, "a chain of sessions connects the two histories");
-    fixture_cut(d, FIRST, ABSENT, false);
-    fixture_run_for(d, SOON_MS);
-    script_require(s, peers_other_history(peers, ABSENT) == COPY, "the first bystander meets the other history");
-    script_expect(s, !peers_alive(peers, SECOND), "a session connects the two histories");
+    const struct peers *first = node_peers(swarm_node(&d->stage.swarm, FIRST)->node);
+    const struct peers *second = node_peers(swarm_node(&d->stage.swarm, SECOND)->node);
+    const int breaks = is_rival(first, KEEPER) + is_rival(first, SECOND) + is_rival(second, ABSENT);
+    script_expect(s, breaks == 1, "the chain of sessions between the two histories has %d breaks", breaks);
     fixture_abandon(d);
 }
 
