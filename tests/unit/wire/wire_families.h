@@ -312,10 +312,10 @@ static const struct wire_family peer_families[] = {
     {"backlog-piece", backlog_piece_pass},
     {"backlog-reply", backlog_reply_pass},
     {"usage", peer_usage_pass},
-    {"spans", peer_spans_pass},
     {"enrol-request", enrol_request_pass},
     {"enrol-response", enrol_response_pass},
     {"stance", stance_pass},
+    {"spans", peer_spans_pass},
 };
 static const struct wire_family raft_families[] = {{"batch", raft_batch_pass}, {"config", raft_config_pass}};
 static const struct wire_family client_families[] = {{"client", client_pass}};
