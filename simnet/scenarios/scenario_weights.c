@@ -96,6 +96,26 @@ void scenario_weight_shrinks(struct script *s) {
     fixture_end(d);
 }
 
+static bool has_home_capacity(const void *ctx) {
+    return row_of(*(struct sim_fixture *const *)ctx, 2).capacity == HOME_BYTES;
+}
+
+/* The row has the larger capacity, but still the old weight. */
+void scenario_weight_restart(struct script *s) {
+    struct sim_fixture *d = with_office(s);
+    restart_with(d, 2, SHRUNK_BYTES);
+    fixture_run_for(d, SETTLE_MS);
+    restart_with(d, 2, HOME_BYTES);
+    script_require(s, fixture_run_until(d, SETTLE_MS, has_home_capacity, &d), "the capacity reaches the table");
+    const struct member before = row_of(d, 2);
+    script_require(s, member_space(&before) <= SHRUNK_BYTES, "the trial has yet to pass");
+    restart_with(d, 2, HOME_BYTES);
+    fixture_run_for(d, SETTLE_MS);
+    const struct member row = row_of(d, 2);
+    script_expect(s, member_space(&row) > HOME_BYTES / 2, "a restart delays the use of a larger disk");
+    fixture_end(d);
+}
+
 /* Five replicas fit on three hosts, but the fourth has a copy of every arc. */
 void scenario_weight_host(struct script *s) {
     struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 7, .replicas = 5, .layout = "aabbccd"}, 7);

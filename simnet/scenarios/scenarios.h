@@ -588,6 +588,7 @@
     X(limit_last_copy, "limit-last-copy", "I25, a full voter that lacks a chunk does not stand for its host")          \
     X(limit_new_witness, "limit-new-witness", "I22, a witness replaces no voter with space beside a full one")         \
     X(weight_shrinks, "weight-shrinks", "I25, the only disk of a zone is smaller after a restart")                     \
+    X(weight_restart, "weight-restart", "a node restarts before it has reported its larger disk")                      \
     X(weight_host, "weight-host", "I25, the same for a host, and other disks grow")                                    \
     X(weight_together, "weight-together", "I25, several disks are larger after one power cut")                         \
     X(weight_absence, "weight-absence", "I25, disks grow while the only node of a zone is out")                        \

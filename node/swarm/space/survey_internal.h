@@ -24,6 +24,8 @@ uint64_t survey_data_bytes(const struct member *row, uint64_t used_bytes); /* wi
 bool survey_is_arriving(const struct roster *r, uint32_t arc, struct arc_nodes placed);
 /* Whether this node has a replica of the arc, but has lost its vote while it was out. */
 bool survey_is_kept(const struct roster *r, uint32_t arc);
+/* Whether this node leads the arc, and `node` is not in its group, or runs and has received nothing. */
+bool survey_lacks_copy(const struct roster *r, uint32_t arc, uint32_t node);
 
 struct surveyed_node {
     struct node_space disk;
