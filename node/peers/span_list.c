@@ -99,8 +99,8 @@ static bool breaks_with(const struct incarnation *life, uint64_t first, const st
     return life->number > other->life.number && first < other->last;
 }
 
-static bool forks_from(const struct incarnation_span *span, const struct incarnation_span *other) {
-    return span->is_unwitnessed && breaks_with(&span->life, span->first, other);
+static bool forks_from(const struct incarnation_span *branch, const struct incarnation_span *trunk) {
+    return branch->is_unwitnessed && breaks_with(&branch->life, branch->first, trunk);
 }
 
 bool span_list_conflict(const struct span_list *list, const struct incarnation_span *span) {

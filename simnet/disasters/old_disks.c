@@ -100,7 +100,7 @@ bool old_disks_return_chunks(struct disaster *d, struct store *const *stores, ui
 }
 
 bool old_disks_repair(struct disaster *d) {
-    struct store *stores[OLD_DISKS_MAX];
+    struct store *stores[OLD_DISKS_MAX] = {0};
     for (uint32_t i = 0; i < d->old.count; i++) {
         stores[i] = sim_copy_store(d->old.disks[i].copy, DISK_CHUNKS);
     }

@@ -222,6 +222,7 @@ void scenario_old_copy_hearsay(struct script *s) {
 static struct sim_fixture *three_with_one_out(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .out_after_ms = OUT_AFTER_MS});
+    fixture_run_for(d, SOON_MS); /* The root group gets its third voter. */
     fixture_go_out(d, ABSENT);
     sides_put_files(d, KEEPER, "first");
     return d;
@@ -257,11 +258,18 @@ void scenario_restart_beside_out(struct script *s) {
     fixture_end(d);
 }
 
+static bool has_returned(const void *ctx) {
+    const struct swarm_node *absent = ctx;
+    return members_find(node_members(absent->node), absent->number)->state == MEMBER_UP;
+}
+
 /* The table of the restarting node still has the third one as out. */
 void scenario_restart_beside_returned(struct script *s) {
     struct sim_fixture *d = three_with_one_out(s);
     fixture_crash(d, COPY, SIM_CRASH_POWER);
     sides_restart(d, ABSENT);
+    script_require(s, fixture_run_until(d, MEETING_MS, has_returned, swarm_node(&d->stage.swarm, ABSENT)),
+                   "the third node is up again");
     fixture_crash(d, KEEPER, SIM_CRASH_POWER);
     sides_restart(d, COPY);
     script_expect(s, fixture_get(d, COPY, "first 0") == 0, "a restart waits although no member is out");

@@ -11,9 +11,9 @@ static void expect_running(struct sim_fixture *d, uint32_t node) {
     script_require(d->script, !swarm_node(&d->stage.swarm, node)->left, "node %" PRIu32 " leaves with its files", node);
 }
 
-static void remove_node(struct sim_fixture *d, uint32_t asked, uint32_t node) {
-    const int rc = fixture_member(d, asked, CLIENT_DISMISS, node, false);
-    script_require(d->script, rc == 0, "node %" PRIu32 " is removed", node);
+static void remove_node(struct sim_fixture *d, uint32_t node, uint32_t member) {
+    const int rc = fixture_member(d, node, CLIENT_DISMISS, member, false);
+    script_require(d->script, rc == 0, "node %" PRIu32 " is removed", member);
     fixture_run_for(d, SOON_MS);
 }
 
