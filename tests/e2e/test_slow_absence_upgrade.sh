@@ -37,7 +37,8 @@ switch_to "$new" again
 ok 'the swarm upgrades, rolls back and upgrades again while a node is out'
 
 restart 2
-wait_for 90 'the swarm finalizes when the node is back' runs_protocol 15
+newest=$("$new" upgrade -d "$work/1" --json | jq '[.nodes[].newest] | max')
+wait_for 90 'the swarm finalizes when the node is back' runs_protocol "$newest"
 await_status 1 'the swarm is complete again' '.verdict.state == "ok" and node(2).state == "up" and settled'
 for folder in before upgraded4 upgraded3 upgraded1 rolled4 rolled3 rolled1 again4 again3 again1; do
     must_have_all 2 $folder
@@ -46,7 +47,7 @@ ok 'it has the files of all stages'
 
 go_out 2
 stop_node 4
-refused 1 'protocol version 15' 'the old program refuses a directory whose groups keep a learner' \
+refused 1 "protocol version $newest" 'the old program refuses a directory whose groups keep a learner' \
     "$old" node -d "$work/4" --listen 127.0.0.1:0
 restart 4
 deletions=$(grep -c 'deleting local replica' "$work/2.log")

@@ -146,6 +146,48 @@ moved() {
     follow 2
 }
 
+is_out() { # N
+    [ "$(status_json 1 ".members[$1 - 1].state == \"out\" and .arcs.healthy == .arcs.total")" = true ]
+}
+
+restart_beside_out() {
+    local n
+    prepare 3
+    for n in 1 2; do
+        stop_node "$n"
+        start "$n" --out-after 5s
+    done
+    stop_node 3
+    wait_for 90 "node 3 is out" is_out 3
+    kill_nodes 1 2
+    start_together 1 3
+    await_message 1
+    follow 1
+}
+
+stores_second() {
+    put 1 "$work/tiny" docs/second >/dev/null 2>&1
+}
+
+two_histories() {
+    prepare 3
+    stop_node 3
+    stop_node 1
+    cp -a "$work/1" "$work/1.old"
+    start 1
+    put 1 "$work/kept" docs/later >/dev/null || fail "cannot store"
+    kill_nodes 1 2
+    rsync -a --inplace --delete --ignore-times "$work/1.old/" "$work/1/" # A snapshot keeps the inodes.
+    start_together 1 3
+    wait_for 60 "a put in the second history" stores_second
+    start 2
+    await_message 1
+    stop_node 2
+    expect 0 "the removal" shoal 1 remove 2
+    follow 1 "s|\$| --undecided $work/2|"
+    same 3 docs/later "$work/kept" || fail "the file of the first history is lost"
+}
+
 lost_nodes() {
     prepare 3
     kill_nodes 2 3
@@ -215,7 +257,9 @@ while IFS='|' read -r message command <&3; do
     'reached no other node') addresses ;;
     'waits for confirmation') moved ;;
     'shoal abandon') lost_nodes ;;
-    'two histories') returned_node ;;
+    'a node that was out'*) restart_beside_out ;;
+    'was rolled back'*) two_histories ;;
+    'given up this side') returned_node ;;
     'permanently lost') several_directories ;;
     unavailable) one_directory ;;
     'old copies'*) old_copies ;;
