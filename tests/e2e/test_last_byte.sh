@@ -55,6 +55,9 @@ reads_all 1
 accepts_writes_again 1
 ok "the node serves reads on a full disk, also after a restart, and accepts writes when space is freed"
 
+# On a full disk, the node returns the space that it holds in advance. The copy must not fit into that.
+random_file "$work/large" 20000000
+wait_for 30 "a large put" put 1 "$work/large" large 2>/dev/null
 fill
 rm -r "$small/1/chunks"
 wait_for 30 "a copy that does not fit" grep -q 'not saved yet: cannot write chunks/data.mdb: No space' "$work/1.log"
@@ -62,6 +65,7 @@ rm "$small/other"
 wait_for 30 "the end of the node" gone "$(pid_of 1)"
 start 1
 reads_all 1
+must_be_same 1 large "$work/large"
 stop_node 1
 rm -r "$small/1"
 ok "deleted files stay open until there is space to write them back"
