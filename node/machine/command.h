@@ -454,8 +454,8 @@ int command_result_decode(const uint8_t *bytes, size_t size, struct command_resu
 
 /* ---- queries ---------------------------------------------------------------------------------------------------- */
 
-/* The numbers are sent to peers, so add new queries at the end. Each has a row in query.c, where query_needs_quorum()
- * and claims_of_query() must know it too. An arrow names the decoder of the response. */
+/* The numbers are sent to peers, so add new queries at the end. Each has a row in query.c.
+ * An arrow names the decoder of the response. */
 enum query_kind {
     QUERY_NAME, /* -> struct name_row */
     QUERY_LIST, /* -> page_list_next: the names in one bucket partition */

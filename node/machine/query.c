@@ -9,6 +9,7 @@
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/files/old_versions_internal.h"
 #include "node/machine/fs/layout_internal.h"
+#include "node/machine/query_waits_internal.h"
 #include "node/machine/root/root_clients_internal.h"
 #include "node/machine/spaces/space_internal.h"
 #include "node/machine/txns/txns_internal.h"
@@ -29,7 +30,13 @@ struct query_context {
 /* ERR_NOT_FOUND, from the end of a table, ends the page like 0. */
 typedef int fill_page(const struct query_context *context, struct page *page);
 
+/* A leader's read lease trusts clocks, so it must not serve a query on which a lock or a deletion may depend. */
+enum query_read { BY_LEASE, BY_QUORUM };
+
+/* The first two columns have no safe default, so a row without them does not compile. */
 struct query_row {
+    enum query_read read;
+    enum query_wait wait;
     struct schema schema;                     /* The items after the kind. */
     bool (*valid)(const struct query *query); /* Further conditions for the decoder only; may be NULL. */
     bool (*belongs)(const struct machine_arc *arc, const struct query *query); /* NULL for a query of the root group. */
@@ -718,78 +725,85 @@ static bool parts_valid(const struct query *query) {
 #define PAGE(function, most) .fill = (function), .rows_max = (most), .bytes_max = PAGE_BYTES_MAX
 #define FIELDS(list) \
     { SCHEMA(struct query, list) }
+#define LATER_FIELDS(list, count) \
+    { SCHEMA(struct query, list), .later = (count) }
+#define NO_FIELDS \
+    { 0 }
 
 static const struct query_row rows[QUERY_KINDS] = {
-    [QUERY_NAME] = {FIELDS(name_fields), NULL, name_belongs, .response = query_name, .is_flat = true},
-    [QUERY_LIST] = {FIELDS(list_fields), partition_valid, partition_belongs, PAGE(fill_list, LIST_ENTRIES_MAX),
-                    .reads_heads = true, .is_flat = true},
-    [QUERY_PENDING] = {{SCHEMA(struct query, refs_fields), .later = 1},
-                       place_valid,
-                       refs_belong,
+    [QUERY_NAME] = {BY_LEASE, FOR_NAME, FIELDS(name_fields), NULL, name_belongs, .response = query_name,
+                    .is_flat = true},
+    [QUERY_LIST] = {BY_LEASE, NO_WAIT, FIELDS(list_fields), partition_valid, partition_belongs,
+                    PAGE(fill_list, LIST_ENTRIES_MAX), .reads_heads = true, .is_flat = true},
+    [QUERY_PENDING] = {BY_LEASE, NO_WAIT, LATER_FIELDS(refs_fields, 1), place_valid, refs_belong,
                        PAGE(fill_refs, REFS_PAGE_MAX)},
-    [QUERY_REFS] = {{SCHEMA(struct query, refs_fields), .later = 1},
-                    place_valid,
-                    refs_belong,
+    [QUERY_REFS] = {BY_LEASE, NO_WAIT, LATER_FIELDS(refs_fields, 1), place_valid, refs_belong,
                     PAGE(fill_refs, REFS_PAGE_MAX)},
-    [QUERY_REF] = {FIELDS(ref_fields), NULL, digest_belongs, .response = query_ref},
-    [QUERY_USED] = {FIELDS(digest_fields), NULL, digest_belongs, .response = query_used},
-    [QUERY_OUTBOX] = {FIELDS(outbox_fields), NULL, outbox_belongs, .fill = fill_outbox, .rows_max = OUTBOX_PAGE_MAX,
-                      .bytes_max = PAGE_OUTBOX_BYTES_MAX},
-    [QUERY_ROOT] = {{0}, NULL, NULL, .fill = fill_root, .rows_max = 1 + MEMBERS_MAX, .bytes_max = SIZE_MAX},
-    [QUERY_TICKET] = {FIELDS(ticket_fields), NULL, NULL, PAGE(fill_tickets, 1)},
-    [QUERY_TICKETS] = {FIELDS(tickets_fields), NULL, NULL, PAGE(fill_tickets, TICKETS_PAGE_MAX)},
-    [QUERY_VERSION] = {FIELDS(version_fields), NULL, name_belongs, .response = query_version, .is_flat = true},
-    [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, partition_belongs, .response = page_of_entries,
-                       .reads_heads = true, .is_flat = true},
-    [QUERY_CONTENTS] = {FIELDS(entries_fields), entries_valid, partition_belongs, .response = page_of_entries,
-                        .reads_heads = true, .is_flat = true},
-    [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, .response = page_of_entries},
-    [QUERY_UPLOADS_EXPIRED] = {FIELDS(expired_fields), NULL, expired_belong,
+    [QUERY_REF] = {BY_LEASE, NO_WAIT, FIELDS(ref_fields), NULL, digest_belongs, .response = query_ref},
+    [QUERY_USED] = {BY_LEASE, NO_WAIT, FIELDS(digest_fields), NULL, digest_belongs, .response = query_used},
+    [QUERY_OUTBOX] = {BY_LEASE, NO_WAIT, FIELDS(outbox_fields), NULL, outbox_belongs, .fill = fill_outbox,
+                      .rows_max = OUTBOX_PAGE_MAX, .bytes_max = PAGE_OUTBOX_BYTES_MAX},
+    [QUERY_ROOT] = {BY_LEASE, NO_WAIT, NO_FIELDS, NULL, NULL, .fill = fill_root, .rows_max = 1 + MEMBERS_MAX,
+                    .bytes_max = SIZE_MAX},
+    [QUERY_TICKET] = {BY_LEASE, NO_WAIT, FIELDS(ticket_fields), NULL, NULL, PAGE(fill_tickets, 1)},
+    [QUERY_TICKETS] = {BY_LEASE, NO_WAIT, FIELDS(tickets_fields), NULL, NULL, PAGE(fill_tickets, TICKETS_PAGE_MAX)},
+    [QUERY_VERSION] = {BY_LEASE, NO_WAIT, FIELDS(version_fields), NULL, name_belongs, .response = query_version,
+                       .is_flat = true},
+    [QUERY_ENTRIES] = {BY_LEASE, NO_WAIT, FIELDS(entries_fields), entries_valid, partition_belongs,
+                       .response = page_of_entries, .reads_heads = true, .is_flat = true},
+    [QUERY_CONTENTS] = {BY_LEASE, NO_WAIT, FIELDS(entries_fields), entries_valid, partition_belongs,
+                        .response = page_of_entries, .reads_heads = true, .is_flat = true},
+    [QUERY_PARTS] = {BY_LEASE, NO_WAIT, FIELDS(parts_fields), parts_valid, name_belongs, .response = page_of_entries},
+    [QUERY_UPLOADS_EXPIRED] = {BY_LEASE, NO_WAIT, FIELDS(expired_fields), NULL, expired_belong,
                                PAGE(fill_expired_uploads, LIST_ENTRIES_MAX)},
-    [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, .response = query_object, .is_flat = true},
-    [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
+    [QUERY_OBJECT] = {BY_LEASE, FOR_NAME, FIELDS(version_fields), NULL, name_belongs, .response = query_object,
+                      .is_flat = true},
+    [QUERY_OLD_VERSIONS] = {BY_LEASE, NO_WAIT, FIELDS(old_versions_fields), partition_valid, partition_belongs,
                             PAGE(fill_old_versions, LIST_ENTRIES_MAX), .reads_heads = true, .is_flat = true},
-    [QUERY_EXPIRED] = {{SCHEMA(struct query, expired_names_fields), .later = 2},
-                       place_valid,
-                       expired_belong,
+    [QUERY_EXPIRED] = {BY_LEASE, NO_WAIT, LATER_FIELDS(expired_names_fields, 2), place_valid, expired_belong,
                        PAGE(fill_expired, LIST_ENTRIES_MAX)},
-    [QUERY_BUCKET] = {FIELDS(bucket_fields), partition_valid, partition_belongs, PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
-    [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
-    [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, .response = response_of_space},
-    [QUERY_CHANGES] = {FIELDS(space_fields), space_valid, space_belongs, .response = response_of_space},
-    [QUERY_SPACE_PAGE] = {{SCHEMA(struct query, space_page_fields), .later = 1},
-                          space_valid,
-                          space_belongs,
+    [QUERY_BUCKET] = {BY_LEASE, FOR_BUCKET, FIELDS(bucket_fields), partition_valid, partition_belongs,
+                      PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
+    [QUERY_BUCKETS] = {BY_LEASE, NO_WAIT, FIELDS(buckets_fields), NULL, buckets_belong,
+                       PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
+    [QUERY_SPACE] = {BY_QUORUM, FOR_KEYS, FIELDS(space_fields), space_valid, space_belongs,
+                     .response = response_of_space},
+    [QUERY_CHANGES] = {BY_QUORUM, NO_WAIT, FIELDS(space_fields), space_valid, space_belongs,
+                       .response = response_of_space},
+    [QUERY_SPACE_PAGE] = {BY_QUORUM, FOR_KEYS, LATER_FIELDS(space_page_fields, 1), space_valid, space_belongs,
                           .response = response_of_space},
-    [QUERY_CHANGES_PAGE] = {{SCHEMA(struct query, space_page_fields), .later = 1},
-                            space_valid,
-                            space_belongs,
+    [QUERY_CHANGES_PAGE] = {BY_QUORUM, FOR_CHANGES, LATER_FIELDS(space_page_fields, 1), space_valid, space_belongs,
                             .response = response_of_space},
-    [QUERY_LEASE] = {FIELDS(lease_fields), NULL, space_belongs, .response = response_of_space},
-    [QUERY_SPACE_STATE] = {FIELDS(space_state_fields), NULL, space_belongs, PAGE(fill_space, 1)},
-    [QUERY_SPACES] = {FIELDS(spaces_fields), NULL, spaces_belong, PAGE(fill_spaces, SPACES_PAGE_MAX)},
-    [QUERY_LEASES] = {FIELDS(leases_fields), NULL, leases_belong, PAGE(fill_leases, LEASES_PAGE_MAX)},
-    [QUERY_RENEW] = {FIELDS(renew_fields), renew_valid, renew_belongs, .response = leases_left},
-    [QUERY_TXNS] = {FIELDS(txns_fields), NULL, txns_belong, PAGE(fill_txns, TXNS_PAGE_MAX)},
-    [QUERY_CLIENT] = {FIELDS(client_fields), NULL, NULL, PAGE(fill_clients, 1 + ACCESS_PAGE_MAX)},
-    [QUERY_CLIENTS] = {FIELDS(client_fields), NULL, NULL, PAGE(fill_clients, 1 + ACCESS_PAGE_MAX)},
-    [QUERY_FENCES] = {FIELDS(fences_fields), NULL, fences_belong, PAGE(fill_fences, FENCES_PAGE_MAX)},
-    [QUERY_PUT_GUARD] = {FIELDS(put_guard_fields), NULL, name_belongs, .response = query_put_guard},
-    [QUERY_LOSSES] = {FIELDS(losses_fields), NULL, any_arc, .response = query_losses},
-    [QUERY_BOOKMARK] = {FIELDS(bookmark_fields), NULL, any_arc, .response = query_bookmark},
-    [QUERY_ERA] = {{0}, NULL, any_arc, PAGE(fill_era, 1)},
-    [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, PAGE(fill_mark, MARK_PAGE_ROWS)},
-    [QUERY_MARKS] = {{0}, NULL, any_arc, PAGE(fill_mark, MARK_PAGE_ROWS)},
-    [QUERY_FEED] = {FIELDS(feed_fields), feed_valid, feed_belongs, PAGE(fill_feed, 1 + FEED_PAGE_MAX)},
-    [QUERY_CHANGED] = {FIELDS(changed_fields), partition_valid, partition_belongs, PAGE(fill_era, 1), .is_flat = true},
-    [QUERY_FS] = {FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
-    [QUERY_FS_LEASED] = {FIELDS(fs_leased_fields), fs_valid, name_belongs, .response = response_of_fs},
-    [QUERY_FS_POLL] = {{SCHEMA(struct query, fs_poll_fields), .later = 1},
-                       renew_valid,
-                       renew_belongs,
+    [QUERY_LEASE] = {BY_QUORUM, NO_WAIT, FIELDS(lease_fields), NULL, space_belongs, .response = response_of_space},
+    [QUERY_SPACE_STATE] = {BY_QUORUM, NO_WAIT, FIELDS(space_state_fields), NULL, space_belongs, PAGE(fill_space, 1)},
+    [QUERY_SPACES] = {BY_LEASE, NO_WAIT, FIELDS(spaces_fields), NULL, spaces_belong,
+                      PAGE(fill_spaces, SPACES_PAGE_MAX)},
+    [QUERY_LEASES] = {BY_QUORUM, NO_WAIT, FIELDS(leases_fields), NULL, leases_belong,
+                      PAGE(fill_leases, LEASES_PAGE_MAX)},
+    [QUERY_RENEW] = {BY_QUORUM, NO_WAIT, FIELDS(renew_fields), renew_valid, renew_belongs, .response = leases_left},
+    [QUERY_TXNS] = {BY_LEASE, NO_WAIT, FIELDS(txns_fields), NULL, txns_belong, PAGE(fill_txns, TXNS_PAGE_MAX)},
+    [QUERY_CLIENT] = {BY_QUORUM, NO_WAIT, FIELDS(client_fields), NULL, NULL, PAGE(fill_clients, 1 + ACCESS_PAGE_MAX)},
+    [QUERY_CLIENTS] = {BY_LEASE, NO_WAIT, FIELDS(client_fields), NULL, NULL, PAGE(fill_clients, 1 + ACCESS_PAGE_MAX)},
+    [QUERY_FENCES] = {BY_LEASE, NO_WAIT, FIELDS(fences_fields), NULL, fences_belong,
+                      PAGE(fill_fences, FENCES_PAGE_MAX)},
+    [QUERY_PUT_GUARD] = {BY_LEASE, FOR_NAME, FIELDS(put_guard_fields), NULL, name_belongs, .response = query_put_guard},
+    [QUERY_LOSSES] = {BY_QUORUM, NO_WAIT, FIELDS(losses_fields), NULL, any_arc, .response = query_losses},
+    [QUERY_BOOKMARK] = {BY_QUORUM, NO_WAIT, FIELDS(bookmark_fields), NULL, any_arc, .response = query_bookmark},
+    [QUERY_ERA] = {BY_LEASE, NO_WAIT, NO_FIELDS, NULL, any_arc, PAGE(fill_era, 1)},
+    [QUERY_MARK] = {BY_QUORUM, NO_WAIT, FIELDS(digest_fields), NULL, digest_belongs, PAGE(fill_mark, MARK_PAGE_ROWS)},
+    [QUERY_MARKS] = {BY_LEASE, NO_WAIT, NO_FIELDS, NULL, any_arc, PAGE(fill_mark, MARK_PAGE_ROWS)},
+    [QUERY_FEED] = {BY_LEASE, FOR_FEED, FIELDS(feed_fields), feed_valid, feed_belongs,
+                    PAGE(fill_feed, 1 + FEED_PAGE_MAX)},
+    [QUERY_CHANGED] = {BY_LEASE, NO_WAIT, FIELDS(changed_fields), partition_valid, partition_belongs, PAGE(fill_era, 1),
+                       .is_flat = true},
+    [QUERY_FS] = {BY_LEASE, FOR_TREE, FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
+    [QUERY_FS_LEASED] = {BY_LEASE, FOR_TREE, FIELDS(fs_leased_fields), fs_valid, name_belongs,
+                         .response = response_of_fs},
+    [QUERY_FS_POLL] = {BY_QUORUM, NO_WAIT, LATER_FIELDS(fs_poll_fields, 1), renew_valid, renew_belongs,
                        .response = leases_left},
-    [QUERY_FS_DUE] = {FIELDS(expired_fields), NULL, expired_belong, PAGE(fill_fs_due, BUCKETS_PAGE_MAX)},
-    [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
+    [QUERY_FS_DUE] = {BY_LEASE, NO_WAIT, FIELDS(expired_fields), NULL, expired_belong,
+                      PAGE(fill_fs_due, BUCKETS_PAGE_MAX)},
+    [QUERY_VERSION_TIMES] = {BY_LEASE, NO_WAIT, FIELDS(old_versions_fields), partition_valid, partition_belongs,
                              PAGE(fill_old_versions, LIST_ENTRIES_MAX), .reads_heads = true, .is_flat = true},
 };
 
@@ -849,11 +863,13 @@ static uint64_t kind_of(const uint8_t *bytes, size_t size) {
 }
 
 bool query_needs_quorum(const uint8_t *bytes, size_t size) {
-    uint64_t kind = kind_of(bytes, size);
-    return kind == QUERY_SPACE || kind == QUERY_CHANGES || kind == QUERY_LEASES || kind == QUERY_RENEW ||
-           kind == QUERY_CLIENT || kind == QUERY_MARK || kind == QUERY_FS_POLL || kind == QUERY_SPACE_PAGE ||
-           kind == QUERY_CHANGES_PAGE || kind == QUERY_LEASE || kind == QUERY_SPACE_STATE || kind == QUERY_LOSSES ||
-           kind == QUERY_BOOKMARK;
+    const uint64_t kind = kind_of(bytes, size);
+    return kind < QUERY_KINDS && rows[kind].read == BY_QUORUM;
+}
+
+enum query_wait query_wait_of(enum query_kind kind) {
+    CHECK(kind < QUERY_KINDS);
+    return rows[kind].wait;
 }
 
 bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out) {
@@ -928,67 +944,4 @@ int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct mach
 
 int machine_query(struct txn *txn, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out) {
     return machine_query_at(txn, arc, (struct machine_time){0}, query, size, NULL, out);
-}
-
-/* ---- conflicts with prepared transactions ---- */
-
-/* Returns false if the query never waits for a prepared transaction, which is the default for a new kind. */
-static bool claims_of_query(const struct query *query, struct claims *out) {
-    struct digest id;
-    if (query->kind == QUERY_NAME || query->kind == QUERY_OBJECT || query->kind == QUERY_PUT_GUARD) {
-        claims_name(&query->name, false, out);
-        return true;
-    }
-    if (query->kind == QUERY_BUCKET) {
-        claims_bucket(&query->name, query->partition, false, out);
-        return true;
-    }
-    if (query->kind == QUERY_FS || query->kind == QUERY_FS_LEASED) {
-        claims_bucket(&query->name, name_partition(&query->name), false, out);
-        return true;
-    }
-    if (query->kind == QUERY_FEED) { /* A bucket whose creation is only prepared here must not appear as deleted. */
-        struct name bucket;
-        CHECK(name_set_bucket(&bucket, query->u.feed.bucket, strlen(query->u.feed.bucket)) == 0);
-        claims_bucket(&bucket, query->u.feed.partition, false, out);
-        return true;
-    }
-    const bool reads_keys = query->kind == QUERY_SPACE || query->kind == QUERY_SPACE_PAGE;
-    const bool reads_changes = query->kind == QUERY_CHANGES_PAGE && !query->u.space.ignores_intents;
-    if (!reads_changes && (!reads_keys || query->u.space.revision != 0)) {
-        return false; /* Other queries, and reads of an old revision, never wait. */
-    }
-    space_id_of(query->u.space.name, &id);
-    out->position = ring_position(&id);
-    out->count = 1;
-    out->of[0] = (struct claim){.keys = query->u.space.keys};
-    return true;
-}
-
-int machine_query_waits(struct txn *txn, const struct machine_arc *arc, const uint8_t *query, size_t size) {
-    struct claims claims;
-    struct query decoded;
-    struct txn_intent holder;
-    bool has_transactions = false, held = false;
-    TRY(machine_has_rows(txn, arc, TABLE_TXNS, &has_transactions));
-    if (!has_transactions) {
-        return 0;
-    }
-    if (query_decode(query, size, &decoded) != 0) {
-        return 0; /* machine_query reports it */
-    }
-    if (!claims_of_query(&decoded, &claims)) {
-        return 0;
-    }
-
-    txn_bound_scans(txn, arc->last);
-    int rc = machine_find_holder(txn, &claims, &holder, &held);
-    txn_bound_scans(txn, UINT64_MAX);
-    if (rc != 0) {
-        return rc;
-    }
-    if (held) {
-        return ERR_BUSY;
-    }
-    return 0;
 }
