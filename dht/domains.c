@@ -1,5 +1,6 @@
 #include "dht/domains.h"
 
+#include "crypto/majority.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
@@ -30,20 +31,52 @@ static unsigned lose_largest(const struct members *m, enum domain_kind kind, uin
 
 unsigned domains_strength(const struct members *m, enum domain_kind kind, const uint32_t *voters, unsigned count) {
     uint32_t survivors[DOMAINS_VOTERS_MAX];
+    unsigned votes[DOMAINS_VOTERS_MAX], domains = 0;
     CHECK(count <= DOMAINS_VOTERS_MAX);
     for (unsigned i = 0; i < count; i++) {
         survivors[i] = voters[i];
     }
-    unsigned left = lose_largest(m, kind, survivors, count);
-    if (left == 0) {
-        return DOMAINS_ALL_IN_ONE;
+    for (unsigned left = count; left > 0; domains++) {
+        votes[domains] = left - lose_largest(m, kind, survivors, left);
+        left -= votes[domains];
+    }
+    return domains < 2 ? DOMAINS_ALL_IN_ONE : domains_strength_of_votes(votes, domains);
+}
+
+/* Removes the domain with the most votes, and returns those. */
+static unsigned take_most(unsigned *votes, unsigned count) {
+    unsigned *most = votes;
+    for (unsigned *other = votes; other < votes + count; other++) {
+        if (*other > *most) {
+            most = other;
+        }
+    }
+    const unsigned taken = *most;
+    *most = 0;
+    return taken;
+}
+
+unsigned domains_strength_of_votes(const unsigned *votes, unsigned count) {
+    unsigned left[DOMAINS_VOTERS_MAX], voters = 0;
+    CHECK(count > 0 && count <= DOMAINS_VOTERS_MAX);
+    for (unsigned i = 0; i < count; i++) {
+        left[i] = votes[i];
+        voters += votes[i];
     }
     unsigned strength = DOMAINS_KEEP_COPY;
-    while (2 * left > count) {
+    for (unsigned lost = take_most(left, count); is_minority(lost, voters); lost += take_most(left, count)) {
         strength++;
-        left = lose_largest(m, kind, survivors, left);
     }
     return strength;
+}
+
+bool domains_keep_majority(const struct members *m, struct member_domain lost, const uint32_t *working,
+                           unsigned working_count, unsigned voter_count) {
+    unsigned left = 0;
+    for (unsigned i = 0; i < working_count; i++) {
+        left += !members_in_domain(m, lost, working[i]);
+    }
+    return is_majority(left, voter_count);
 }
 
 unsigned domains_voters_max(unsigned strength, unsigned count) {
@@ -54,8 +87,7 @@ unsigned domains_voters_max(unsigned strength, unsigned count) {
     if (strength == DOMAINS_KEEP_COPY) {
         return MAX(count - 1, 1);
     }
-    const unsigned minority = (count - 1) / 2;
-    return MAX(minority / (strength - DOMAINS_KEEP_COPY), 1);
+    return MAX(minority_of(count) / (strength - DOMAINS_KEEP_COPY), 1);
 }
 
 unsigned domains_strength_to_keep(const struct members *m, enum domain_kind kind) {

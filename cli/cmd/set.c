@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "crypto/majority.h"
 #include "cli/term/options.h"
 #include "cli/term/setting_args.h"
 #include "cli/term/member_args.h"
@@ -16,7 +17,7 @@
 
 static void print_forecast(const struct shoal_replica_forecast *forecast, uint32_t count, bool dry_run) {
     char before[FORMAT_SIZE_MAX], after[FORMAT_SIZE_MAX];
-    uint32_t spare = (count - 1) / 2;
+    uint32_t spare = minority_of(count);
     if (forecast->count_before == count) {
         printf("the replica count is already %u\n", count);
         return;

@@ -5,6 +5,7 @@
 
 #include <isa-l/erasure_code.h>
 
+#include "crypto/majority.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/crc64.h"
@@ -24,7 +25,7 @@ unsigned shard_k(unsigned n) {
     if (n < SHARD_N_MIN || n > SHARD_N_MAX) {
         return 0;
     }
-    return n / 2 + 1;
+    return majority_of(n);
 }
 
 static size_t payload_size(unsigned k, size_t chunk_size) {

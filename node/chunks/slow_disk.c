@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "crypto/majority.h"
 #include "crypto/minmax.h"
 #include "node/base/remedy.h"
 #include "node/base/time_units.h"
@@ -79,5 +80,5 @@ bool slow_disk_delays_shards(const struct chunks *c, const struct shard_holders 
             slow++;
         }
     }
-    return slow > 0 && 2 * slow < holders->count;
+    return slow > 0 && is_minority(slow, holders->count);
 }

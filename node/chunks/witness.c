@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/majority.h"
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
@@ -113,7 +114,7 @@ static bool others_suffice(const struct chunks *c, const struct raft_config *con
         }
         others++;
     }
-    return others >= WITNESS_OTHERS_MIN && 2 * others > voters && !raft_config_joint(config);
+    return others >= WITNESS_OTHERS_MIN && is_majority(others, voters) && !raft_config_joint(config);
 }
 
 static bool stands_in_for_host(const struct chunks *c, uint32_t group, const struct raft_config *config) {

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "crypto/majority.h"
 #include "node/peers/internal.h"
 
 /*
@@ -47,7 +48,7 @@ bool address_majority(const struct peers *p) {
             reachable++;
         }
     }
-    return 2 * reachable > count;
+    return is_majority(reachable, count);
 }
 
 /* Returns member k / 2's address from the table (even k) or from its announcement (odd k), or "" if it has none. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "crypto/majority.h"
 #include "crypto/check.h"
 
 static int by_size(const void *a, const void *b) {
@@ -33,7 +34,7 @@ void clocks_update(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_
     c->count = count;
     c->near = near;
     c->members = members;
-    c->sure = 2 * near > members;
+    c->sure = is_majority(near, members);
     if (c->sure || !c->was_sure) {
         c->agreed_ms = median_ms;
     }

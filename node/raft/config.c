@@ -1,6 +1,7 @@
 /* Configurations: validation, quorums and encoding. */
 #include <string.h>
 
+#include "crypto/majority.h"
 #include "node/base/codec.h"
 #include "node/raft/raft_internal.h"
 
@@ -96,6 +97,20 @@ int raft_config_check(const struct raft_config *c) {
     return 0;
 }
 
+struct raft_half raft_config_half(const struct raft_config *c, unsigned flag) {
+    struct raft_half half;
+    CHECK(flag == RAFT_VOTER || flag == RAFT_VOTER_OLD);
+    CHECK(c->count <= RAFT_REPLICAS_MAX);
+    half.count = 0;
+    for (const struct raft_replica *row = c->replicas; row < c->replicas + c->count; row++) {
+        if (row->flags & flag) {
+            half.rows[half.count] = row;
+            half.nodes[half.count++] = row->node;
+        }
+    }
+    return half;
+}
+
 bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint64_t tombstoned) {
     unsigned voters = 0;
     bool found = false;
@@ -125,7 +140,7 @@ static bool half_quorum(const struct raft_config *c, unsigned flag, uint64_t tom
             }
         }
     }
-    return held > voters / 2;
+    return is_majority(held, voters);
 }
 
 bool raft_config_quorum_without(const struct raft_config *c, uint64_t tombstoned, bool (*has)(void *ctx, uint64_t id),

@@ -56,6 +56,15 @@ struct raft_config {
     struct raft_replica replicas[RAFT_REPLICAS_MAX];
 };
 
+/* The voters of one half of a configuration. A majority of it is a quorum only if the configuration is not joint. */
+struct raft_half {
+    const struct raft_replica *rows[RAFT_REPLICAS_MAX];
+    uint32_t nodes[RAFT_REPLICAS_MAX]; /* of these rows */
+    uint32_t count;
+};
+
+/* `flag` is RAFT_VOTER, or RAFT_VOTER_OLD for a half that is empty unless `c` is joint. The result borrows `c`. */
+struct raft_half raft_config_half(const struct raft_config *c, unsigned flag);
 bool raft_config_joint(const struct raft_config *c);
 const struct raft_replica *raft_config_find(const struct raft_config *c, uint64_t id);        /* NULL: none */
 const struct raft_replica *raft_config_find_node(const struct raft_config *c, uint32_t node); /* NULL: none */

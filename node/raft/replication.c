@@ -2,6 +2,7 @@
  * The leader: sends entries, heartbeats and snapshots, advances the commit index, and transfers leadership (§5.3,
  * thesis §10.2).
  */
+#include "crypto/majority.h"
 #include "node/raft/raft_internal.h"
 
 #include "crypto/minmax.h"
@@ -444,7 +445,7 @@ static uint64_t half_match(const struct raft *r, const struct raft_config *confi
         }
         sorted[at] = match;
     }
-    return count == 0 ? UINT64_MAX : sorted[count / 2];
+    return count == 0 ? UINT64_MAX : sorted[majority_of(count) - 1];
 }
 
 static void advance_commit(struct raft *r) {

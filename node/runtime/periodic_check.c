@@ -1,6 +1,7 @@
 /* Checks the disk, the node's address and the swarm's health once a second, and logs the changes. */
 #include <string.h>
 
+#include "crypto/majority.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
@@ -41,7 +42,7 @@ static void count_copies(void *ctx, struct monitor_copies *out) {
                 reachable++;
             }
         }
-        bool lacks_quorum = route->count > 0 && 2 * reachable <= route->count;
+        bool lacks_quorum = route->count > 0 && !is_majority(reachable, route->count);
         if (group == GROUPS_ROOT) {
             out->root_unled = lacks_quorum;
         } else {

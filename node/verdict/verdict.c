@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "crypto/majority.h"
 #include "node/verdict/verdict_fork_internal.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
@@ -768,7 +769,7 @@ static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out)
     }
 
     uint32_t replicas = copies_expected(s);
-    if (2 * few->value < replicas) {
+    if (is_minority(few->value, replicas)) {
         return false; /* A host may fail, as with 4+2 on three hosts. */
     }
     if (few->value >= replicas) {

@@ -100,9 +100,12 @@ static bool other_roles_vote(const struct swarm_seen *s) {
 
 /* ---- members that are out ---------------------------------------------------------------------------------------- */
 
-/* Deals the votes to the domains in turn, and returns their number. */
-static unsigned deal_votes(const struct domain_list *list, unsigned votes[MEMBER_REPLICAS_MAX]) {
-    unsigned dealt = 0;
+/* Deals the votes to the domains in turn, and returns their strength as in dht/domains.h. */
+static unsigned best_quorum(const struct domain_list *list) {
+    unsigned votes[MEMBER_REPLICAS_MAX] = {0}, dealt = 0;
+    if (list->count < 2) {
+        return DOMAINS_ALL_IN_ONE;
+    }
     for (unsigned round = 0; round < list->count_max; round++) {
         for (unsigned i = 0; i < list->count && dealt < list->count_max; i++) {
             if (list->items[i].nodes > round) {
@@ -111,34 +114,7 @@ static unsigned deal_votes(const struct domain_list *list, unsigned votes[MEMBER
             }
         }
     }
-    return dealt;
-}
-
-/* Removes the domain with the most votes, and returns those. */
-static unsigned take_most(unsigned votes[MEMBER_REPLICAS_MAX]) {
-    unsigned *most = votes;
-    for (unsigned *other = votes; other < votes + MEMBER_REPLICAS_MAX; other++) {
-        if (*other > *most) {
-            most = other;
-        }
-    }
-    const unsigned taken = *most;
-    *most = 0;
-    return taken;
-}
-
-/* Returns a strength as in dht/domains.h. */
-static unsigned best_quorum(const struct domain_list *list) {
-    unsigned votes[MEMBER_REPLICAS_MAX] = {0};
-    if (list->count < 2) {
-        return DOMAINS_ALL_IN_ONE;
-    }
-    const unsigned voters = deal_votes(list, votes);
-    unsigned strength = DOMAINS_KEEP_COPY;
-    for (unsigned lost = take_most(votes); 2 * lost < voters; lost += take_most(votes)) {
-        strength++;
-    }
-    return strength;
+    return domains_strength_of_votes(votes, list->count);
 }
 
 /* Whether a witness would get its seat back also depends on the order of the joins. In doubt it would. */

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/majority.h"
 #include "crypto/check.h"
 #include "dht/members.h"
 #include "crypto/minmax.h"
@@ -29,7 +30,7 @@ void web_ring_init(struct web_ring *ring, const struct shoal_swarm *swarm) {
 
 /* The quorum decides, because a node may not know the leader of an arc that it does not serve. */
 static const char *state_of(const struct web_ring *ring, const struct shoal_arc *arc) {
-    if (arc->readable <= arc->node_count / 2) {
+    if (!is_majority(arc->readable, arc->node_count)) {
         return "leaderless";
     }
     if (arc->copies < arc->node_count || arc->copies < ring->wanted) {
@@ -39,7 +40,7 @@ static const char *state_of(const struct web_ring *ring, const struct shoal_arc 
 }
 
 void web_ring_add(struct web_ring *ring, const struct shoal_arc *arc) {
-    const bool has_leader = arc->leader != 0 && arc->readable > arc->node_count / 2;
+    const bool has_leader = arc->leader != 0 && is_majority(arc->readable, arc->node_count);
     json_open_object(&ring->json, NULL);
     JSON_PUT(&ring->json, json_text("state", state_of(ring, arc)), json_uint("copies", arc->copies),
              json_or_null(has_leader, json_uint("leader", arc->leader)));

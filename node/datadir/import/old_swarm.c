@@ -1,4 +1,5 @@
 /* Combines the directories of an old swarm: selects the best replica of each arc, and iterates over its files. */
+#include "crypto/majority.h"
 #include "node/datadir/import/old_swarm_internal.h"
 
 #include <inttypes.h>
@@ -161,7 +162,7 @@ static bool covers_voters(const struct replica_list *given, const struct old_rep
             }
         }
     }
-    return 2 * covered >= voters;
+    return !is_minority(covered, voters);
 }
 
 /* No disk records the commit index. An acknowledged entry is on a majority of the voters, though, so a log that is at
@@ -359,7 +360,7 @@ static void verify_row(const struct file_iteration *it, struct old_file *file) {
                 votes++;
             }
         }
-        if (2 * votes > count) {
+        if (is_majority(votes, (uint32_t)count)) {
             majority = &it->copies[i];
         }
     }

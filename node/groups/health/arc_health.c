@@ -1,5 +1,6 @@
 /* Judges the health of the locally led groups: whether their followers keep up, and whether they match the
  * placement. */
+#include "dht/domains.h"
 #include "node/groups/internal.h"
 #include "node/groups/placement/voter_plan_internal.h"
 
@@ -35,24 +36,17 @@ static bool keeps_up(const struct replica *r, const struct raft_status *status, 
  * because only a joint configuration has old voters. */
 static bool has_fit_majority(const struct replica *r, const struct raft_status *status, uint8_t flag,
                              struct member_domain without) {
-    const struct raft_config *config = raft_config(r->raft);
-    uint32_t voters = 0, fit = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        const struct raft_replica *row = &config->replicas[i];
-        if (!(row->flags & flag)) {
-            continue;
-        }
-        voters++;
-        if (members_in_domain(r->groups->members, without, row->node)) {
-            continue;
-        }
-        bool current =
-            row->id == r->id || (peers_alive(r->groups->params.peers, row->node) && keeps_up(r, status, row));
-        if (current && !groups_is_unfit(r->groups, row->node)) {
-            fit++;
+    const struct groups *g = r->groups;
+    const struct raft_half voters = raft_config_half(raft_config(r->raft), flag);
+    uint32_t fit[RAFT_REPLICAS_MAX], count = 0;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        const struct raft_replica *row = voters.rows[i];
+        bool current = row->id == r->id || (peers_alive(g->params.peers, row->node) && keeps_up(r, status, row));
+        if (current && !groups_is_unfit(g, row->node)) {
+            fit[count++] = row->node;
         }
     }
-    return voters == 0 || 2 * fit > voters;
+    return voters.count == 0 || domains_keep_majority(g->members, without, fit, count, voters.count);
 }
 
 bool reconcile_goes_on(const struct replica *r, struct member_domain without) {

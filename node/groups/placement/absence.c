@@ -1,5 +1,6 @@
 #include "node/groups/placement/absence.h"
 
+#include "dht/domains.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/shard.h"
@@ -175,11 +176,13 @@ static bool serve_as_placed(const struct absence_view *view, const struct arc_ro
 
 /* Whether the goal would keep a quorum through some loss that stops the present voters. */
 static bool goal_survives_more(const struct absence_view *view, const struct arc_roll *roll) {
+    const struct arc_nodes goal = view->goal;
+    const struct node_set *serving = &roll->serving;
     for (enum domain_kind kind = DOMAIN_NODE; kind < DOMAIN_KINDS; kind++) {
-        for (unsigned i = 0; i < roll->serving.count; i++) {
-            const struct member_domain lost = {roll->serving.nodes[i], kind};
-            const bool goal_survives = 2 * count_outside(view, view->goal, lost) > view->goal.voter_count;
-            if (goal_survives && 2 * count_outside(view, voters_in(&roll->serving), lost) <= roll->voter_count) {
+        for (unsigned i = 0; i < serving->count; i++) {
+            const struct member_domain lost = {serving->nodes[i], kind};
+            if (domains_keep_majority(view->members, lost, goal.voters, goal.voter_count, goal.voter_count) &&
+                !domains_keep_majority(view->members, lost, serving->nodes, serving->count, roll->voter_count)) {
                 return true;
             }
         }

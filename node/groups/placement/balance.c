@@ -12,6 +12,7 @@
  *
  * A leader with a full disk would refuse writes for which other nodes have space. It therefore receives no leadership
  * from a node with free space, and gives up a group when it has to refuse a write. */
+#include "crypto/majority.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 #include "node/peers/distance.h"
@@ -141,19 +142,13 @@ static uint64_t any_ready_voter(const struct replica *r, const struct raft_statu
  * node. Two nodes that reach different voters therefore do not pass the group back and forth. */
 static bool has_far_minority(const struct replica *r) {
     const struct groups *g = r->groups;
-    const struct raft_config *config = raft_config(r->raft);
-    uint32_t voters = 0, far = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        const uint32_t node = config->replicas[i].node;
-        if (!(config->replicas[i].flags & RAFT_VOTER)) {
-            continue;
-        }
-        voters++;
-        if (peers_is_far(g->params.peers, peers_alive(g->params.peers, node) ? node : g->self)) {
-            far++;
-        }
+    const struct raft_half voters = raft_config_half(raft_config(r->raft), RAFT_VOTER);
+    uint32_t far = 0;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        const uint32_t node = voters.nodes[i];
+        far += peers_is_far(g->params.peers, peers_alive(g->params.peers, node) ? node : g->self);
     }
-    return far > 0 && 2 * far < voters;
+    return far > 0 && is_minority(far, voters.count);
 }
 
 /* Distance matters less than any other reason not to lead. */
@@ -270,14 +265,11 @@ bool balance_give_up(struct replica *r, unsigned traits) {
     const struct raft_config *config = raft_config(r->raft);
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER};
     struct raft_status status;
-    uint32_t voters = 0, below_limit = 0;
+    uint32_t below_limit = 0;
     bool has_successor = false;
     raft_status(r->raft, &status);
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
-        if (row->flags & RAFT_VOTER) {
-            voters++;
-        }
         if (!is_eligible(g, row) || is_full_for(g, row->node, traits)) {
             continue;
         }
@@ -294,7 +286,7 @@ bool balance_give_up(struct replica *r, unsigned traits) {
         return false;
     }
     /* If no majority has free space, the leader stays and refuses writes, because the group could not store them. */
-    if (2 * below_limit <= voters || !has_successor) {
+    if (!is_majority(below_limit, raft_config_half(config, RAFT_VOTER).count) || !has_successor) {
         return false;
     }
     if (ev.transfer != 0 && !status.handing_over) {

@@ -38,19 +38,15 @@ uint64_t groups_free_id(const struct raft_config *config) {
 }
 
 uint8_t groups_code_k(const struct raft_config *config) {
-    uint32_t voters = 0;
     for (uint32_t i = 0; i < config->count; i++) {
         if (count_in_slot(config, raft_slot(config->replicas[i].id)) > 1) {
             return 0;
-        }
-        if ((config->replicas[i].flags & RAFT_VOTER) != 0) {
-            voters++;
         }
     }
     if (raft_config_joint(config)) {
         return 0;
     }
-    return (uint8_t)shard_k(voters);
+    return (uint8_t)shard_k(raft_config_half(config, RAFT_VOTER).count);
 }
 
 bool groups_places_witness(const struct groups *g, uint32_t group) {

@@ -7,6 +7,7 @@
  *   one disk would take many times as long as all survivors together.
  * - The assigned node lacks the space, and a copy is missing. Its limit cannot always help, because a limit counts
  *   arcs of the mean size, and gives up the last ones first. */
+#include "crypto/majority.h"
 #include "node/groups/placement/substitute_internal.h"
 
 #include "node/groups/placement/rebuild_space.h"
@@ -126,15 +127,10 @@ static bool awaits_restoring(const struct replica *r, const struct raft_config *
     const struct groups *g = r->groups;
     const struct raft_replica *leaver = substitute_leaver(g, config);
     const uint32_t *placed = NULL;
-    unsigned voters = 0;
     if (!leaver || groups_member_state(g, leaver->node) == MEMBER_DRAINING) {
         return false;
     }
-    for (uint32_t i = 0; i < config->count; i++) {
-        if (config->replicas[i].flags & RAFT_VOTER) {
-            voters++;
-        }
-    }
+    const uint32_t voters = raft_config_half(config, RAFT_VOTER).count;
     return voters == groups_placed(g, r->group, &placed) && groups_member_role(g, leaver->node) == MEMBER_STEADY;
 }
 
@@ -147,7 +143,7 @@ static bool is_newcomer(const struct groups *g, uint32_t node) {
             held += route_has_node(groups_route(g, group), node);
         }
     }
-    return 2 * held < placed && groups_member_role(g, node) == MEMBER_STEADY;
+    return is_minority(held, placed) && groups_member_role(g, node) == MEMBER_STEADY;
 }
 
 /* Returns a node of the placement that has no vote, or NULL unless all such nodes are newcomers. */

@@ -24,13 +24,7 @@ bool goal_has(const struct goal *goal, uint32_t node) {
 }
 
 uint32_t plan_count_voters(const struct raft_config *config) {
-    uint32_t voters = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        if ((config->replicas[i].flags & RAFT_VOTER) != 0) {
-            voters++;
-        }
-    }
-    return voters;
+    return raft_config_half(config, RAFT_VOTER).count;
 }
 
 static bool has_vote(const struct raft_config *config, uint32_t node) {

@@ -1,4 +1,5 @@
 /* Keeps a configuration change from needing chunks on a witness (node/chunks/WITNESS.md). */
+#include "crypto/majority.h"
 #include "node/groups/internal.h"
 #include "node/groups/placement/guards_internal.h"
 
@@ -22,21 +23,18 @@ static bool is_out(const struct replica *r, const struct raft_replica *row) {
 }
 
 bool witness_guard_spares(const struct replica *r, const struct raft_replica *row) {
-    const struct raft_config *config = raft_config(r->raft);
-    uint32_t voters = 0, lacking = 0;
     if (r->group == GROUPS_ROOT || !groups_is_witness(r->groups, row->node)) {
         return false;
     }
     if (!(row->flags & RAFT_VOTER)) {
         return true;
     }
-    for (const struct raft_replica *other = config->replicas; other < config->replicas + config->count; other++) {
-        if (other->flags & RAFT_VOTER) {
-            voters++;
-            lacking += groups_is_witness(r->groups, other->node) || is_out(r, other);
-        }
+    const struct raft_half voters = raft_config_half(raft_config(r->raft), RAFT_VOTER);
+    uint32_t lacking = 0;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        lacking += groups_is_witness(r->groups, voters.nodes[i]) || is_out(r, voters.rows[i]);
     }
-    return 2 * lacking < voters && r->move.marks_k == 0;
+    return is_minority(lacking, voters.count) && r->move.marks_k == 0;
 }
 
 bool witness_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx) {

@@ -20,6 +20,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/majority.h"
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
@@ -324,7 +325,7 @@ static const struct digest *choose_digest(const struct replica *r, const struct 
         if (row->id == r->id) {
             own = &row->digest;
         }
-        if (count_alike(poll, &row->digest) > poll->count / 2) {
+        if (is_majority(count_alike(poll, &row->digest), poll->count)) {
             return &row->digest;
         }
     }

@@ -19,6 +19,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/majority.h"
 #include "crypto/count_of.h"
 #include "crypto/minmax.h"
 #include "node/base/backoff.h"
@@ -152,8 +153,7 @@ static bool confirmed_by_last_config(const struct inquiry *q) {
             confirmed++;
         }
     }
-    uint32_t majority = all / 2 + 1;
-    return confirmed > 0 && confirmed >= MIN(majority, others);
+    return confirmed > 0 && confirmed >= MIN(majority_of(all), others);
 }
 
 static uint32_t confirmations_needed(const struct inquiry *q) {
@@ -179,7 +179,6 @@ static bool confirmed_by_newer_config(const struct inquiry *q) {
         if (!queried->gone || !queried->votes) {
             continue;
         }
-        const uint32_t majority = queried->voters / 2 + 1;
         uint32_t confirmed = 0, voters = 0;
         for (uint32_t k = 0; k < q->count; k++) {
             const struct queried_node *other = &q->nodes[k];
@@ -188,7 +187,7 @@ static bool confirmed_by_newer_config(const struct inquiry *q) {
                 voters += other->votes;
             }
         }
-        if (voters >= majority && confirmed >= MIN(members, INQUIRY_CONFIRMATIONS)) {
+        if (is_majority(voters, queried->voters) && confirmed >= MIN(members, INQUIRY_CONFIRMATIONS)) {
             return true;
         }
     }

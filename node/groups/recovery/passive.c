@@ -20,6 +20,7 @@
  * sole voter waits until every member has confirmed. */
 #include "node/groups/recovery/passive.h"
 
+#include "crypto/majority.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 #include "node/peers/histories.h"
@@ -102,7 +103,7 @@ static bool placed_quorum_confirmed(const struct groups *g, uint32_t group) {
             others++;
         }
     }
-    return others > 0 && 2 * confirmed > count;
+    return others > 0 && is_majority(confirmed, count);
 }
 
 /* A group may keep the learner of a member that is out for ever. */
@@ -210,7 +211,7 @@ static bool may_be_active(const struct replica *r) {
     }
     if (config->count == 0) {
         count_members(g, &confirmed, &all);
-        return confirmed > all / 2; /* It awaits its first snapshot, so the group's members are unknown. */
+        return is_majority(confirmed, all); /* Before its first snapshot, the group's members are unknown. */
     }
 
     bool wait_over = g->passive.grace.slot == 0 || all_confirmed(g, config);

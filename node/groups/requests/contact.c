@@ -1,5 +1,6 @@
 /* Judges this node's contact with a group: the age of a stale read, and whether a quorum is out of reach. It
  * uses the contact between nodes, because their pings replace the heartbeats of an idle group. */
+#include "crypto/majority.h"
 #include "crypto/minmax.h"
 #include "node/groups/internal.h"
 #include "node/peers/distance.h"
@@ -19,16 +20,12 @@ static uint64_t idle_ms(const struct groups *g, uint32_t node) {
 }
 
 static bool majority_within(const struct groups *g, const struct raft_config *config, uint64_t age_ms) {
-    uint32_t voters = 0, reachable = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        if (config->replicas[i].flags & RAFT_VOTER) {
-            voters++;
-            if (idle_ms(g, config->replicas[i].node) <= age_ms) {
-                reachable++;
-            }
-        }
+    const struct raft_half voters = raft_config_half(config, RAFT_VOTER);
+    uint32_t reachable = 0;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        reachable += idle_ms(g, voters.nodes[i]) <= age_ms;
     }
-    return 2 * reachable > voters;
+    return is_majority(reachable, voters.count);
 }
 
 /* Returns the time since the last contact with the leader's node, or with a majority if the replica leads or knows no
@@ -148,5 +145,5 @@ bool contact_lacks_quorum(const struct groups *g, uint32_t group) {
             down++;
         }
     }
-    return count > 0 && 2 * down >= count;
+    return count > 0 && !is_minority(down, count);
 }

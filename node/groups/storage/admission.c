@@ -6,6 +6,7 @@
  *
  * Reports lag behind the disks, so a leader may still accept too much. It then resigns in favour of a follower that
  * lacks those entries, and the election discards them. If no such follower can win, the followers use their reserve. */
+#include "crypto/majority.h"
 #include "node/groups/internal.h"
 
 #define SPACE_OF_STATE 2
@@ -72,25 +73,21 @@ static bool snapshot_was_refused(const struct replica *r, uint64_t follower) {
 /* Returns whether the voters with this flag have a reachable majority only with nodes at `level` or beyond. */
 static bool quorum_is_full(const struct replica *r, uint8_t flag, enum disk_level level) {
     const struct groups *g = r->groups;
-    const struct raft_config *config = raft_config(r->raft);
-    uint32_t voters = 0, accepting = 0, full = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        const uint32_t node = config->replicas[i].node;
-        if (!(config->replicas[i].flags & flag)) {
-            continue;
-        }
-        voters++;
+    const struct raft_half voters = raft_config_half(raft_config(r->raft), flag);
+    uint32_t accepting = 0, full = 0;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        const uint32_t node = voters.nodes[i];
         if (!is_reachable(g, node)) {
             continue;
         }
-        const bool cannot_catch_up = level != DISK_LEVEL_NO_ENTRIES && snapshot_was_refused(r, config->replicas[i].id);
+        const bool cannot_catch_up = level != DISK_LEVEL_NO_ENTRIES && snapshot_was_refused(r, voters.rows[i]->id);
         if (admission_level_of(g, node) >= level || cannot_catch_up) {
             full++;
         } else {
             accepting++;
         }
     }
-    return full > 0 && 2 * accepting <= voters;
+    return full > 0 && !is_majority(accepting, voters.count);
 }
 
 bool groups_only_purges_fit(const struct groups *g, uint32_t group) {
@@ -184,7 +181,7 @@ static bool can_win(const struct raft_status *status, const struct raft_progress
             votes++;
         }
     }
-    return 2 * votes > voters;
+    return is_majority(votes, voters);
 }
 
 /* Returns whether the follower could lead removals, and its log ends just before an entry that blocks them. */
@@ -274,19 +271,14 @@ static bool entry_fits(const struct disk *disk, const struct raft_entry *entry, 
 static bool leader_can_resign(const struct replica *r, uint64_t leader) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
-    uint32_t voters = 0, full = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        const struct raft_replica *row = &config->replicas[i];
-        if (!(row->flags & RAFT_VOTER)) {
-            continue;
-        }
-        voters++;
+    const struct raft_half voters = raft_config_half(config, RAFT_VOTER);
+    uint32_t full = 0;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        const struct raft_replica *row = voters.rows[i];
         const bool is_full = admission_level_of(g, row->node) >= DISK_LEVEL_NO_REPLICATION;
-        if (row->id != leader && is_reachable(g, row->node) && is_full) {
-            full++;
-        }
+        full += row->id != leader && is_reachable(g, row->node) && is_full;
     }
-    return 2 * full > voters && !raft_config_joint(config);
+    return is_majority(full, voters.count) && !raft_config_joint(config);
 }
 
 /* Times how long the refused entry at `index` stays uncommitted; the first call for it starts the wait. Returns true
@@ -305,19 +297,14 @@ static bool quorum_waits_for(struct replica *r, uint64_t index, const struct raf
 
 bool admission_is_indispensable(const struct replica *r) {
     const struct groups *g = r->groups;
-    const struct raft_config *config = raft_config(r->raft);
-    uint32_t voters = 0, others = 0;
-    for (uint32_t i = 0; i < config->count; i++) {
-        const uint32_t node = config->replicas[i].node;
-        if (!(config->replicas[i].flags & RAFT_VOTER)) {
-            continue;
-        }
-        voters++;
-        if (node != g->self && is_reachable(g, node) && admission_level_of(g, node) < DISK_LEVEL_NO_ENTRIES) {
-            others++;
-        }
+    const struct raft_half voters = raft_config_half(raft_config(r->raft), RAFT_VOTER);
+    uint32_t others = 0;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        const uint32_t node = voters.nodes[i];
+        others += node != g->self && is_reachable(g, node) && admission_level_of(g, node) < DISK_LEVEL_NO_ENTRIES;
     }
-    return voters > 0 && 2 * others <= voters && disk_level(g->params.disk, g->log.excess) < DISK_LEVEL_ONLY_PURGES;
+    const bool is_needed = voters.count > 0 && !is_majority(others, voters.count);
+    return is_needed && disk_level(g->params.disk, g->log.excess) < DISK_LEVEL_ONLY_PURGES;
 }
 
 /* Returns how many entries fit, if the follower uses its reserve at least until the level `lowest`. */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/majority.h"
 #include "crypto/minmax.h"
 #include "node/peers/echo.h"
 #include "node/swarm/status/stalls_internal.h"
@@ -158,7 +159,7 @@ static bool most_work(const struct roster *r, bool needs_responses) {
             working++;
         }
     }
-    return 2 * working > members;
+    return is_majority(working, members);
 }
 
 static bool takes_replicas(const struct roster *r, const struct member *row) {

@@ -4,6 +4,7 @@
  * that cannot dial each other also need a relay. In doubt the result is too low. */
 #include <inttypes.h>
 
+#include "crypto/majority.h"
 #include "crypto/minmax.h"
 #include "node/base/stall_cause.h"
 #include "node/swarm/join/nat_internal.h"
@@ -131,7 +132,7 @@ static void require(struct tolerance *t, const uint32_t *nodes, unsigned count, 
 }
 
 static void require_majority(struct tolerance *t, const uint32_t *nodes, unsigned count) {
-    require(t, nodes, count, count / 2 + 1);
+    require(t, nodes, count, majority_of(count));
 }
 
 static void require_voters(struct tolerance *t, const struct raft_config *config, uint8_t flag) {
@@ -211,7 +212,7 @@ static void count_placement(const struct roster *r, bool with_part_time, struct 
 }
 
 static void count_present(const struct roster *r, const struct facts *facts, struct tolerance *out) {
-    *out = (struct tolerance){.spare = ((int)placed_voters(r) - 1) / 2, .members = r->members};
+    *out = (struct tolerance){.spare = (int)minority_of(placed_voters(r)), .members = r->members};
     for (size_t i = 0; i < members_count(r->members); i++) {
         const uint32_t node = members_at(r->members, i)->node;
         const bool is_passive = facts_find(facts, FACT_UNCONFIRMED, node) || facts_find(facts, FACT_LOST_WRITES, node);
