@@ -58,6 +58,11 @@ static void describe_time(uint64_t mtime_ns, uint64_t stored_ms, char out[TIME_T
     (void)snprintf(out, TIME_TEXT_SIZE, "%s %s", mtime_ns != 0 ? "modified" : "stored", date);
 }
 
+/* `shoal restore` cannot read the data directory that a reclaim may have as its source. */
+static const char *restore_prelude(const struct histories *h) {
+    return h->is_reclaim ? "write a backup with --save-to, and then " : "";
+}
+
 bool histories_note_conflict(struct histories *h, const char *name, const struct saved_version *saved,
                              const struct listed_version *present, char suffix[MERGE_SUFFIX_SIZE]) {
     char plain[SHOAL_NAME_MAX + 1], saved_time[TIME_TEXT_SIZE], present_time[TIME_TEXT_SIZE];
@@ -70,9 +75,9 @@ bool histories_note_conflict(struct histories *h, const char *name, const struct
                        histories_source(h), saved_time, h->dry_run ? "would become" : "is now", name, suffix);
     } else {
         histories_note(h, NOTE_CONFLICT, "file", saved_keys_plain_name(h->keys, name, plain),
-                       "last %s; the other content, %s, is only in the %s; restore this name with --to to "
+                       "last %s; the other content, %s, is only in the %s; %srestore this name with --to to "
                        "read it, or with --overwrite to make it current",
-                       present_time, saved_time, histories_source(h));
+                       present_time, saved_time, histories_source(h), restore_prelude(h));
         h->is_incomplete = true;
     }
     return is_stored;
@@ -222,7 +227,9 @@ static int add_history(const struct merged_name *m, const struct file_history *h
         return CLI_DONE;
     }
     if (!can_append(h, m->saved.name, false) || (exists && !resumes)) {
-        note_file(h, NOTE_LEFT_OUT, m->saved.name, "its old versions; restore them with --version and --to");
+        char plain[SHOAL_NAME_MAX + 1];
+        histories_note(h, NOTE_LEFT_OUT, "file", saved_keys_plain_name(h->keys, m->saved.name, plain),
+                       "its old versions; %srestore them with --version and --to", restore_prelude(h));
         h->is_incomplete = true;
         return CLI_DONE;
     }

@@ -55,7 +55,7 @@ done
 reports 'repeat the command with --yes' '^undecided key config deleted$' '^unmergeable file tree/.snapshot-monday/draft$'
 
 expect 7 "some data cannot be merged" read_only "$work/1" "$SHOAL" reclaim -d "$work/3" --yes "$work/1"
-reports 'sealed/edited: .*only in the source' 'with --save-to'
+reports 'sealed/edited: .*only in the source; write a backup with --save-to, and then restore' 'with --save-to'
 check_folder 3 early
 check_folder 3 late
 has_text 3 "$(shoal 3 ls plain/ | grep again)" text

@@ -74,8 +74,10 @@ plain_restart() {
     restart 2
     restart 3
     awaits_vouch
+    refused 1 'node 2 does' "a vouch on the wrong node" shoal 3 vouch
     expect 0 "the vouch" shoal 2 vouch
     must_have_all 3 new
+    expect 0 "a repeated vouch" shoal 2 vouch
     ok "after a plain restart with one dead node, the advised vouch helps"
 }
 

@@ -70,6 +70,7 @@ for n in 1 2; do
     await_report "$n" 5 'node 2 runs on a moved or restored directory and waits for confirmation by node 3' \
         "run 'shoal vouch' on node 2, but only if the node last served from this directory"
 done
+refused 1 'node 2 does' "a vouch on the wrong node" shoal 1 vouch
 expect 0 "an operator vouches for the moved directory" shoal 2 vouch
 put 1 "$work/file" vouched || fail "two of three nodes do not serve after the vouch"
 stop_node 2
