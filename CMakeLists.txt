@@ -38,18 +38,18 @@ shoal_find_library(UV libuv libuv1-dev)
 shoal_find_library(ISAL libisal libisal-dev)
 shoal_find_library(CBOR libcbor libcbor-dev)
 shoal_find_library(BSD libbsd libbsd-dev)
+shoal_find_library(UTF8PROC libutf8proc libutf8proc-dev)
 shoal_find_library(OPENSSL libcrypto>=3 libssl-dev) # headers only: it is loaded when it is needed
 find_file(UTHASH_HEADER uthash.h)
 shoal_note_file(UTHASH "${UTHASH_HEADER}" "uthash (Debian: uthash-dev)")
-set(required SODIUM UV ISAL CBOR BSD OPENSSL UTHASH)
+set(required SODIUM UV ISAL CBOR BSD UTF8PROC OPENSSL UTHASH)
 
 if(NOT SKBUILD) # The wheel of cli/python has only the client library.
   shoal_find_library(LMDB lmdb liblmdb-dev)
   shoal_find_library(ZSTD libzstd libzstd-dev)
   shoal_find_library(CARES libcares libc-ares-dev)
   shoal_find_library(JANSSON jansson libjansson-dev)
-  shoal_find_library(UTF8PROC libutf8proc libutf8proc-dev)
-  list(APPEND required LMDB ZSTD CARES JANSSON UTF8PROC)
+  list(APPEND required LMDB ZSTD CARES JANSSON)
 
   file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/cmd/*/*.c cli/recovery/*/*.c cli/sync/*/*.c
        cli/tree/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
@@ -143,7 +143,9 @@ endfunction()
 shoal_library(shoal_crypto crypto PkgConfig::SODIUM ${CMAKE_DL_LIBS})
 target_include_directories(shoal_crypto SYSTEM PRIVATE ${OPENSSL_INCLUDE_DIRS})
 shoal_library(shoal_dht dht shoal_crypto)
-shoal_library(shoal_base node/base shoal_crypto PkgConfig::BSD PkgConfig::ISAL)
+# The pkg-config file of utf8proc defines UTF8PROC_EXPORTS, which is meant for building the library itself.
+set_property(TARGET PkgConfig::UTF8PROC PROPERTY INTERFACE_COMPILE_OPTIONS "")
+shoal_library(shoal_base node/base shoal_crypto PkgConfig::BSD PkgConfig::ISAL PkgConfig::UTF8PROC)
 if(CBOR_FOUND)
   target_link_libraries(shoal_base PUBLIC PkgConfig::CBOR)
   # Only test_cbor_head links these.
@@ -173,8 +175,6 @@ if(SKBUILD)
 endif()
 
 include(node/store/lmdb.cmake)
-# The pkg-config file of utf8proc defines UTF8PROC_EXPORTS, which is meant for building the library itself.
-set_property(TARGET PkgConfig::UTF8PROC PROPERTY INTERFACE_COMPILE_OPTIONS "")
 
 shoal_library(shoal_port node/port)
 shoal_library(shoal_store node/store/** shoal_base shoal_system PkgConfig::LMDB PkgConfig::ISAL PkgConfig::ZSTD)
@@ -204,7 +204,7 @@ shoal_library(shoal_import node/datadir/import shoal_store shoal_dht shoal_syste
 file(GLOB decision_sources CONFIGURE_DEPENDS cli/tree/plan/*.c cli/backup/retention.c)
 list(REMOVE_ITEM cli_sources ${decision_sources})
 add_library(shoal_decisions STATIC ${decision_sources})
-target_link_libraries(shoal_decisions PUBLIC shoal_base shoal_system PRIVATE shoal_options PkgConfig::UTF8PROC)
+target_link_libraries(shoal_decisions PUBLIC shoal_base shoal_system PRIVATE shoal_options)
 # Runs on the real or the simulated ports, whichever the program links.
 shoal_library(shoal_station simnet/station shoal_peers)
 shoal_library(shoal_world simnet/world shoal_recovery shoal_jobs shoal_mount)
@@ -223,7 +223,7 @@ endforeach()
 # The program. Everything except main.c is also a library, so that tests can link it.
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_datadir shoal_recovery shoal_uv shoal_import shoal_decisions
-                      PRIVATE shoal_options PkgConfig::JANSSON PkgConfig::UTF8PROC)
+                      PRIVATE shoal_options PkgConfig::JANSSON)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS}
                            ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS} ${NGHTTP2_INCLUDE_DIRS} ${LDNS_INCLUDE_DIRS}
                            ${GNUTLS_INCLUDE_DIRS})

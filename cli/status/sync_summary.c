@@ -5,10 +5,10 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "cli/term/format.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
-#include "node/base/name_escape.h"
 #include "node/base/time_units.h"
 #include "node/system/system.h"
 
@@ -25,7 +25,7 @@ void sync_copy_text(const char *text, char out[SYNC_TEXT_SIZE]) {
     const size_t size = strlen(text);
     size_t at = 0;
     while (at < size) {
-        const size_t character = name_character_size((const uint8_t *)text + at, size - at);
+        const size_t character = utf8_size(text + at, size - at);
         const size_t step = MAX(character, 1);
         if (at + step >= SYNC_TEXT_SIZE) {
             break;

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "node/base/utf8.h"
 #include "cli/term/logs.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
@@ -44,36 +45,6 @@ static const uint32_t hidden[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0xad, 
                                      {0x180e, 0x180e}, {0x200b, 0x200f}, {0x2028, 0x202e},  {0x2060, 0x206f},
                                      {0xef00, 0xefff}, {0xfeff, 0xfeff}, {0xe0000, 0xe007f}};
 
-/* Decodes the first character and returns its size in *ret_size. Each byte of invalid UTF-8 decodes as '?'. */
-static uint32_t first_character(const char *text, size_t size, size_t *ret_size) {
-    const uint8_t *bytes = (const uint8_t *)text;
-    size_t more;
-    if (bytes[0] >= 0xf0) {
-        more = 3;
-    } else if (bytes[0] >= 0xe0) {
-        more = 2;
-    } else if (bytes[0] >= 0xc0) {
-        more = 1;
-    } else {
-        more = 0;
-    }
-    uint32_t point = more == 0 ? bytes[0] : bytes[0] & (0x3fu >> more);
-    if (more >= size || (more == 0 && bytes[0] >= 0x80)) {
-        *ret_size = 1;
-        return '?';
-    }
-
-    for (size_t i = 1; i <= more; i++) {
-        if ((bytes[i] & 0xc0) != 0x80) {
-            *ret_size = 1;
-            return '?';
-        }
-        point = point << 6 | (bytes[i] & 0x3f);
-    }
-    *ret_size = more + 1;
-    return point;
-}
-
 void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]) {
     static const struct {
         uint64_t ms;
@@ -90,11 +61,11 @@ void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]) {
 }
 
 size_t format_hidden(const char *text, size_t size) {
-    size_t length = 0;
-    if (size == 0) {
+    uint32_t point;
+    const size_t length = utf8_decode(text, size, &point);
+    if (length == 0) {
         return 0;
     }
-    uint32_t point = first_character(text, size, &length);
     for (size_t i = 0; i < COUNT_OF(hidden); i++) {
         if (point >= hidden[i][0] && point <= hidden[i][1]) {
             return length;
@@ -105,8 +76,8 @@ size_t format_hidden(const char *text, size_t size) {
 
 /* Writes a JSON escape, as a surrogate pair for a character beyond 16 bits (RFC 8259 §7). */
 static void put_escape(FILE *out, const char *text, size_t size) {
-    size_t length;
-    uint32_t point = first_character(text, size, &length);
+    uint32_t point = 0;
+    CHECK(utf8_decode(text, size, &point) == size);
     if (point > 0xffff) {
         fprintf(out, "\\u%04x\\u%04x", 0xd800 + ((point - 0x10000) >> 10), 0xdc00 + ((point - 0x10000) & 0x3ff));
     } else {

@@ -4,10 +4,10 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "cli/term/format.h"
 #include "cli/term/operands.h"
 #include "crypto/minmax.h"
-#include "node/base/name_escape.h"
 #include "node/system/console.h"
 
 static void append_bytes(struct shell_text *text, const char *bytes, size_t size) {
@@ -46,7 +46,7 @@ static size_t append_for_powershell(struct shell_text *text, const char *charact
 /* Appends the first character inside single quotes, and returns the number of bytes that it has used. */
 static size_t append_character(struct shell_text *text, const char *at) {
     char escape[sizeof("'$'\\377''")];
-    const size_t size = name_character_size((const uint8_t *)at, strlen(at));
+    const size_t size = utf8_size(at, strlen(at));
     const bool is_invisible = size == 0 || iscntrl((unsigned char)*at) || format_hidden(at, size) > 0;
     if (sys_has_powershell()) {
         text->is_cut |= is_invisible;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/cbor_head_internal.h"
@@ -185,51 +186,8 @@ void cbor_get_fixed(struct cbor_reader *r, void *out, size_t size) {
     memcpy(out, bytes, size);
 }
 
-/* Length of the UTF-8 sequence at p, 0 when it is not one: the table of RFC 3629 §4, which leaves no overlong forms,
- * surrogates, or values past U+10FFFF. */
-static size_t utf8_sequence(const uint8_t *p, size_t left) {
-    uint8_t lead = p[0];
-    if (lead < 0x80) {
-        return 1;
-    }
-    size_t length = 2;
-    if (lead >= 0xf0) {
-        length = 4;
-    } else if (lead >= 0xe0) {
-        length = 3;
-    }
-    if (lead < 0xc2 || lead > 0xf4 || length > left) {
-        return 0;
-    }
-
-    const bool is_overlong = (lead == 0xe0 && p[1] < 0xa0) || (lead == 0xf0 && p[1] < 0x90);
-    const bool is_surrogate = lead == 0xed && p[1] > 0x9f;
-    const bool is_too_high = lead == 0xf4 && p[1] > 0x8f;
-    if (is_overlong || is_surrogate || is_too_high) {
-        return 0;
-    }
-    for (size_t i = 1; i < length; i++) {
-        if ((p[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    return length;
-}
-
 bool cbor_is_text(const uint8_t *p, size_t size) {
-    size_t at = 0;
-    while (at < size) {
-        if (p[at] == 0) {
-            return false;
-        }
-        size_t length = utf8_sequence(p + at, size - at);
-        if (length == 0) {
-            return false;
-        }
-        at += length;
-    }
-    CHECK(at == size);
-    return true;
+    return size == 0 || (!memchr(p, 0, size) && utf8_is_valid(p, size));
 }
 
 const char *cbor_get_text(struct cbor_reader *r, size_t max, size_t *ret_size) {

@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "node/base/codec.h"
 
 #define CHARACTER_MAX 4 /* bytes */
@@ -25,19 +26,6 @@ uint8_t name_escaped_byte(const uint8_t *text) {
     return byte;
 }
 
-size_t name_character_size(const uint8_t *text, size_t left) {
-    if (text[0] < 0x80) {
-        return 1;
-    }
-    size_t size = 2;
-    if (text[0] >= 0xf0) {
-        size = 4;
-    } else if (text[0] >= 0xe0) {
-        size = 3;
-    }
-    return size <= left && cbor_is_text(text, size) ? size : 0;
-}
-
 /* Returns the size of the first character if it can be stored as it is, or else 0. */
 static size_t plain_size(const uint8_t *text) {
     if (text[0] < 0x80) {
@@ -48,7 +36,7 @@ static size_t plain_size(const uint8_t *text) {
     if (is_c1_control || name_escaped_byte(text) != 0) {
         return 0;
     }
-    return name_character_size(text, strnlen((const char *)text, CHARACTER_MAX));
+    return utf8_size(text, strnlen((const char *)text, CHARACTER_MAX));
 }
 
 bool name_escape(const char *path, char *out, size_t out_size) {

@@ -16,8 +16,6 @@ void name_escape_byte(uint8_t byte, uint8_t out[NAME_ESCAPE_SIZE]);
 /* Returns the byte for which the first character stands, or 0 if it is not an escape. The text is terminated, or has
  * NAME_ESCAPE_SIZE bytes. */
 uint8_t name_escaped_byte(const uint8_t *text);
-/* Returns the size of the UTF-8 character with which `left` > 0 bytes begin, or 0 if there is none. */
-size_t name_character_size(const uint8_t *text, size_t left);
 
 /* Writes the terminated stored form of a local path. Returns false if it does not fit into out_size bytes. */
 bool name_escape(const char *path, char *out, size_t out_size);

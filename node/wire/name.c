@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
+#include "node/base/codec.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/digest.h"
@@ -14,63 +16,8 @@
 
 #define BUCKET_DEFAULT "default"
 
-/* Returns the length of the sequence that begins with this byte, or 0 if none does. */
-static size_t utf8_length(uint8_t lead) {
-    if (lead < 0x80) {
-        return 1;
-    }
-    if (lead < 0xc0 || lead >= 0xf8) {
-        return 0;
-    }
-    if (lead < 0xe0) {
-        return 2;
-    }
-    return lead < 0xf0 ? 3 : 4;
-}
-
-/*
- * Decodes the code point at p and returns its length, or 0 for invalid UTF-8 (RFC 3629 §3: no overlong forms,
- * surrogates, or values above U+10FFFF).
- */
-static size_t utf8_point(const uint8_t *bytes, size_t left, uint32_t *ret_point) {
-    static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
-    size_t length = utf8_length(bytes[0]);
-    if (length == 0 || length > left) {
-        return 0;
-    }
-
-    uint32_t point = bytes[0];
-    if (length > 1) {
-        point &= 0x7fu >> length;
-    }
-    for (size_t i = 1; i < length; i++) {
-        if ((bytes[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-        point = point << 6 | (bytes[i] & 0x3fu);
-    }
-
-    bool surrogate = point >= 0xd800 && point <= 0xdfff;
-    if (point < smallest[length] || point > 0x10ffff || surrogate) {
-        return 0;
-    }
-    *ret_point = point;
-    return length;
-}
-
 static bool key_valid(const char *key, size_t size) {
-    const uint8_t *bytes = (const uint8_t *)key;
-    size_t at = 0;
-    while (at < size) {
-        uint32_t point = 0;
-        size_t length = utf8_point(bytes + at, size - at, &point);
-        if (length == 0 || point == 0) {
-            return false;
-        }
-        at += length;
-    }
-    CHECK(at == size);
-    return size > 0;
+    return size > 0 && cbor_is_text((const uint8_t *)key, size);
 }
 
 static bool is_alnum(char c) {
@@ -190,7 +137,7 @@ size_t name_control_size(const char *text, size_t size) {
     if (size == 0) {
         return 0;
     }
-    size_t length = utf8_point((const uint8_t *)text, size, &point);
+    size_t length = utf8_decode(text, size, &point);
     const bool is_control = point < 0x20 || (point >= 0x7f && point < 0xa0); /* C0, DEL or C1 */
     return is_control ? length : 0;
 }
@@ -209,7 +156,7 @@ void name_show(const char *text, size_t size, char out[NAME_SHOWN_SIZE]) {
     while (at < size) {
         char escaped[sizeof("\\u0000")] = "?";
         uint32_t point = 0;
-        const size_t length = utf8_point((const uint8_t *)text + at, size - at, &point);
+        const size_t length = utf8_decode(text + at, size - at, &point);
         const char *form = escaped;
         size_t shown = strlen(escaped);
         if (name_control_size(text + at, size - at) > 0) {

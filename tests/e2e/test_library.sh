@@ -48,7 +48,7 @@ build() { # PROGRAM FLAG...
 # shellcheck disable=SC2046 # lists of flags
 {
     build shared $(pkg-config --cflags --libs shoal) -Wl,-rpath,"$libdir"
-    build static $(pkg-config --cflags shoal) "$libdir/libshoal.a" $(pkg-config --libs libsodium libuv libcbor libbsd)
+    build static $(pkg-config --cflags shoal) "$libdir/libshoal.a" $(pkg-config --libs libsodium libuv libcbor libbsd libutf8proc)
     g++ -std=c++20 -Wall -Wextra -Wpedantic -Werror ${SANITIZE:+"-fsanitize=$SANITIZE"} -o "$work/cxx" \
         "$e2e/library_cxx.cpp" $(pkg-config --cflags --libs shoal) -Wl,-rpath,"$libdir" || fail "building a C++ program"
 }

@@ -58,7 +58,7 @@ check_example() {
 swarm 3 --arcs 4
 { examples "$top/cli/python/README.md" && echo 'print(open("/proc/self/maps").read())'; } >readme.py
 check_example git git libshoal
-check_example wheel wheel libshoal libsodium libuv libcbor libbsd
+check_example wheel wheel libshoal libsodium libuv libcbor libbsd libutf8proc
 cmake --install "$TOOLS" --prefix "$work/prefix" >"$work/install" 2>&1 || fail "cmake --install"
 PATH=$work/prefix/bin:$PATH
 check_example system prefix libshoal

@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/body/payload.h"
 #include "cli/gateways/s3/proxy.h"
@@ -28,7 +29,7 @@ static void examine(struct s3_request *r, const char *raw_path) {
     const char *encoding = s3_header(r, "content-encoding");
     struct s3_credentials c;
     struct s3_payload payload;
-    CHECK(!r->key || (r->bucket && r->key[0] && http_is_utf8(r->key, strlen(r->key))));
+    CHECK(!r->key || (r->bucket && r->key[0] && utf8_is_valid(r->key, strlen(r->key))));
     CHECK(!r->on_website || (r->bucket && s3_header(r, "host")));
     examine_forwarded(r);
     (void)s3_route_find(r);

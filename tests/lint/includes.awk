@@ -148,7 +148,7 @@ BEGIN {
 
     foreign("^uv\\.h$", "node/system node/uv cli/lib cli/sync/twoway cli/sync/watch cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/etcd/grpc cli/gateways/etcd cli/cmd/serve tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
-    foreign("^utf8proc\\.h$", "cli/tree/plan cli/tree/copy cli/gateways/etcd")
+    foreign("^utf8proc\\.h$", "node/base cli/tree/plan cli/tree/copy cli/gateways/etcd")
     foreign("^lmdb\\.h$", "node/store tests/unit")
     foreign("^zstd", "node/store cli/backup tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/system node/uv cli/gateways/http cli/gateways/s3 tests/unit tests/fuzz")

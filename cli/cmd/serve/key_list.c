@@ -1,4 +1,5 @@
 /* Parses the list of keys that 'shoal serve' declares for applications. */
+#include "node/base/utf8.h"
 #include "cli/cmd/serve/key_list_internal.h"
 
 #include <string.h>
@@ -40,7 +41,7 @@ static const char *parse_grant(struct http_arena *arena, char *text, struct s3_k
     if (out->rights == 0) {
         return "expected read, write or owner after a colon";
     }
-    if (!http_is_utf8(text, strlen(text)) || !s3_key_read_target(text, bucket, &out->prefix, why)) {
+    if (!utf8_is_valid(text, strlen(text)) || !s3_key_read_target(text, bucket, &out->prefix, why)) {
         return "expected BUCKET, BUCKET/PREFIX or '*' in the third word";
     }
     if (strcmp(bucket, S3_ALL_BUCKETS) != 0 && !s3_bucket_name_is_valid(bucket)) {

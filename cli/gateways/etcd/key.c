@@ -2,6 +2,7 @@
 #include <string.h>
 #include <utf8proc.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/etcd/key.h"
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
@@ -73,7 +74,7 @@ const char *etcd_key_encode(struct http_arena *arena, ProtobufCBinaryData key) {
     struct key_writer out = {.capacity = 2 * key.len + CHARACTER_SIZE_MAX + HIDDEN_SIZE + 1};
     out.text = http_arena_alloc(arena, out.capacity);
     while (key.len > 0) {
-        const size_t size = key.data[0] < 0x80 ? 1 : http_utf8_size((const char *)key.data, key.len);
+        const size_t size = key.data[0] < 0x80 ? 1 : utf8_size(key.data, key.len);
         if (size == 0 || (size == HIDDEN_SIZE && memcmp(key.data, ETCD_HIDDEN, size) == 0)) {
             append_escaped(&out, key);
             break;
@@ -93,7 +94,7 @@ const char *etcd_key_encode(struct http_arena *arena, ProtobufCBinaryData key) {
 
 /* Decodes the escape that begins with the character at `text`. Returns false if there is none. */
 static bool decode_escape(const char *text, ProtobufCBinaryData *out) {
-    const char *mark = text + MAX(http_utf8_size(text, strnlen(text, CHARACTER_SIZE_MAX)), 1);
+    const char *mark = text + MAX(utf8_size(text, strnlen(text, CHARACTER_SIZE_MAX)), 1);
     if (!etcd_key_is_hidden(mark)) {
         return false;
     }

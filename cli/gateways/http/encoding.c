@@ -1,4 +1,4 @@
-/* The text encodings of HTTP: URLs, queries, hexadecimal, base64, UTF-8, numbers and dates. */
+/* The text encodings of HTTP: URLs, queries, hexadecimal, base64, numbers and dates. */
 #include "cli/gateways/http/encoding.h"
 
 #include <ctype.h>
@@ -143,56 +143,6 @@ bool http_parse_query(struct http_arena *arena, const char *text, size_t count_m
     *ret_pairs = pairs;
     *ret_count = count;
     return true;
-}
-
-/* RFC 3629 §4: the range of the second byte excludes overlong forms, surrogates and values above U+10FFFF. */
-size_t http_utf8_size(const char *text, size_t size) {
-    const uint8_t *b = (const uint8_t *)text;
-    if (size == 0) {
-        return 0;
-    }
-    if (b[0] < 0x80) {
-        return 1;
-    }
-    if (b[0] < 0xc2 || b[0] > 0xf4) {
-        return 0;
-    }
-
-    size_t wanted = 2;
-    if (b[0] >= 0xf0) {
-        wanted = 4;
-    } else if (b[0] >= 0xe0) {
-        wanted = 3;
-    }
-
-    uint8_t low = 0x80, high = 0xbf;
-    if (b[0] == 0xe0) {
-        low = 0xa0;
-    } else if (b[0] == 0xed) {
-        high = 0x9f;
-    } else if (b[0] == 0xf0) {
-        low = 0x90;
-    } else if (b[0] == 0xf4) {
-        high = 0x8f;
-    }
-
-    if (wanted > size || b[1] < low || b[1] > high) {
-        return 0;
-    }
-    for (size_t i = 2; i < wanted; i++) {
-        if ((b[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    return wanted;
-}
-
-bool http_is_utf8(const char *text, size_t size) {
-    size_t at = 0;
-    for (size_t step; (step = http_utf8_size(text + at, size - at)) > 0;) {
-        at += step;
-    }
-    return at == size;
 }
 
 bool http_parse_number(const char *text, uint64_t *ret_number) {

@@ -41,9 +41,6 @@ char *http_url_decode(struct http_arena *arena, const char *text, size_t size, b
 bool http_parse_query(struct http_arena *arena, const char *text, size_t count_max, struct http_pair **ret_pairs,
                       size_t *ret_count);
 
-/* The size of the UTF-8 character at the start of the text, or 0 if there is none. */
-size_t http_utf8_size(const char *text, size_t size);
-bool http_is_utf8(const char *text, size_t size);
 /* Accepts only decimal digits, up to INT64_MAX. */
 bool http_parse_number(const char *text, uint64_t *ret_number);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/base/utf8.h"
 #include "crypto/count_of.h"
 #include "crypto/minmax.h"
 
@@ -76,7 +77,7 @@ struct s3_verdict s3_set_key(struct s3_request *r, const char *key) {
     if (size > SHOAL_FILE_KEY_MAX) {
         return S3_REJECT(KeyTooLongError, NULL);
     }
-    if (!http_is_utf8(key, size)) {
+    if (!utf8_is_valid(key, size)) {
         return S3_REJECT(InvalidURI, "The key is not UTF-8.");
     }
     r->key = key;

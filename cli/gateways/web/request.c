@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/s3/buckets/bucket.h"
 #include "cli/gateways/web/handles.h"
 #include "crypto/check.h"
@@ -169,7 +170,7 @@ void web_send_bytes(struct web_request *r, unsigned status, const char *type, co
 static size_t valid_prefix_size(const char *text, size_t size) {
     size_t at = 0;
     while (at < size) {
-        const size_t length = http_utf8_size(text + at, size - at);
+        const size_t length = utf8_size(text + at, size - at);
         if (length == 0) {
             break;
         }

@@ -2,6 +2,7 @@
  *
  * HTTP allows a response before the body or after it. A large body is therefore read only after the node has had time
  * to refuse it. After a later failure, the rest is discarded, so that the client still gets the reason. */
+#include "node/base/utf8.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
 #include "cli/lib/shoal_encryption.h"
@@ -119,7 +120,7 @@ static const char *content_type(struct web_request *r) {
     if (!type || type[0] == '\0') {
         return NULL;
     }
-    if (strlen(type) > TYPE_MAX || !http_is_utf8(type, strlen(type))) {
+    if (strlen(type) > TYPE_MAX || !utf8_is_valid(type, strlen(type))) {
         return NULL;
     }
     const bool is_default =

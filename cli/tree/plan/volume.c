@@ -7,11 +7,11 @@
 #include <sys/stat.h>
 #include <utf8proc.h>
 
+#include "node/base/utf8.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/digest.h"
 #include "crypto/minmax.h"
-#include "node/base/name_escape.h"
 #include "node/base/time_units.h"
 
 #define TAG_SIZE 4            /* bytes of a digest */
@@ -33,7 +33,7 @@ bool volume_limits_names(const struct volume *v) {
 static size_t allowed_size(const struct volume *v, const char *name) {
     const size_t size = strlen(name);
     for (size_t at = 0; at < size;) {
-        const size_t character = name_character_size((const uint8_t *)name + at, size - at);
+        const size_t character = utf8_size(name + at, size - at);
         if ((v->limits & VOLUME_NO_CONTROLS) && (uint8_t)name[at] < ' ') {
             return at;
         }

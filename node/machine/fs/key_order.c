@@ -6,6 +6,7 @@
  * names, the first candidate is the only one. */
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/name_escape.h"
@@ -95,7 +96,7 @@ static int read_child(const struct child_search *s, struct space_bytes from, boo
 static size_t deciding_size(struct space_bytes name, size_t size) {
     size_t at = 0, end = 0;
     for (size_t spelled = 0; spelled < size && at < name.size;) {
-        const size_t character = name_character_size(name.bytes + at, name.size - at);
+        const size_t character = utf8_size(name.bytes + at, name.size - at);
         if (character > 0) {
             spelled += character;
             at += character;

@@ -2,6 +2,7 @@
  * a character gets the escape with which the commands store such a local name (node/base/name_escape.h). */
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/name_escape.h"
@@ -11,7 +12,7 @@ void fs_spell(struct space_bytes name, struct fs_spelling *out) {
     CHECK(name.size <= FS_NAME_MAX + 1);
     out->size = 0;
     for (size_t at = 0; at < name.size;) {
-        const size_t size = name_character_size(name.bytes + at, name.size - at);
+        const size_t size = utf8_size(name.bytes + at, name.size - at);
         if (size > 0) {
             memcpy(out->bytes + out->size, name.bytes + at, size);
             out->size += size;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/etcd/grpc/codec.h"
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
@@ -271,7 +272,7 @@ void grpc_write_json_string(const char *text, struct buf *out) {
     const char *end = text + strlen(text);
     grpc_write_text("\"", out);
     while (text < end) {
-        const size_t size = http_utf8_size(text, (size_t)(end - text));
+        const size_t size = utf8_size(text, (size_t)(end - text));
         const char escaped[] = {'\\', *text};
         char code[sizeof("\\u0000")];
         if (size == 0 || (unsigned char)*text < ' ') {

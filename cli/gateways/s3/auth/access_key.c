@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
 #include "node/base/job_copy.h"
@@ -31,7 +32,7 @@ bool s3_secret_key_is_valid(const char *text) {
     while (!iscntrl((unsigned char)text[size])) {
         size++;
     }
-    return size >= S3_SECRET_KEY_MIN && size <= S3_SECRET_KEY_MAX && text[size] == '\0' && http_is_utf8(text, size);
+    return size >= S3_SECRET_KEY_MIN && size <= S3_SECRET_KEY_MAX && text[size] == '\0' && utf8_is_valid(text, size);
 }
 
 const char *s3_right_name(enum s3_right right) {

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/http/media_type.h"
 #include "cli/gateways/s3/objects/object_headers.h"
 #include "cli/term/json.h"
@@ -28,7 +29,7 @@ static const char *encode_key(struct http_arena *arena, const char *key) {
 
 /* JSON must be UTF-8, but a header can have any byte. A receiver would refuse such an event, and so stall its feed. */
 static const char *as_utf8(struct http_arena *arena, const char *text) {
-    if (http_is_utf8(text, strlen(text))) {
+    if (utf8_is_valid(text, strlen(text))) {
         return text;
     }
     char *converted = http_arena_alloc(arena, 2 * strlen(text) + 1), *to = converted;

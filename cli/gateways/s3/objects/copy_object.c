@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/objects/conditions.h"
 #include "cli/gateways/s3/buckets/lookup.h"
@@ -374,7 +375,7 @@ static bool parse_source(struct s3_request *r, struct s3_address *out) {
     if (name) {
         slash = strchr(name, '/');
     }
-    if (!slash || slash == name || !slash[1] || !http_is_utf8(name, strlen(name))) {
+    if (!slash || slash == name || !slash[1] || !utf8_is_valid(name, strlen(name))) {
         s3_failf(r, S3_InvalidArgument, "x-amz-copy-source must be a URL-encoded BUCKET/KEY.");
         return false;
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/http/media_type.h"
 #include "cli/gateways/s3/buckets/bucket.h"
 #include "crypto/count_of.h"
@@ -43,7 +44,7 @@ static bool is_metadata(const char *header) {
 /* Appends a pair to the items of the array that `shoal stat` shows. Returns false if it is not text or does not fit. */
 static bool append_user_pair(struct buf *items, const char *key, const char *value) {
     size_t size = items->size;
-    if (!http_is_utf8(key, strlen(key)) || !http_is_utf8(value, strlen(value))) {
+    if (!utf8_is_valid(key, strlen(key)) || !utf8_is_valid(value, strlen(value))) {
         return false;
     }
     cbor_put_text(items, key, strlen(key));

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
+
 #define KEY_CHARACTERS_MAX 128
 #define VALUE_CHARACTERS_MAX 256
 
@@ -21,7 +23,7 @@ static bool is_valid(const char *text, size_t characters_max) {
             characters++;
         }
     }
-    return characters <= characters_max && http_is_utf8(text, strlen(text));
+    return characters <= characters_max && utf8_is_valid(text, strlen(text));
 }
 
 static int compare_keys(const void *a, const void *b) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/base/utf8.h"
 #include "cli/gateways/http/encoding.h"
 #include "cli/gateways/s3/xml/xml.h"
 #include "crypto/check.h"
@@ -80,7 +81,7 @@ static void put_reference(struct s3_xml *x, char character) {
 }
 
 static size_t put_special(struct s3_xml *x, const char *text, size_t size) {
-    size_t character_size = http_utf8_size(text, size);
+    size_t character_size = utf8_size(text, size);
     if (character_size == 0) {
         put(x, "\xef\xbf\xbd");
         return 1;
