@@ -161,12 +161,13 @@ struct move {
     bool marks_reading;
     bool decoding_requested; /* The must_decode hook was called for the marks that were read last. */
     uint64_t requested_ms;   /* Time of the last request. */
-    bool querying;
-    bool complete; /* `deciding` has all its chunks. */
+    bool querying : 1;
+    bool complete : 1; /* `deciding` has all its chunks. */
     uint8_t requested_row;
+    uint16_t added;    /* Node of the last lasting learner that this leader has added. */
     uint8_t reachable; /* Reachable voters when the next step became ready; 0 if no step is ready. */
-    uint16_t prepared; /* One bit for each row of the configuration: the replica is ready for the next change. */
     uint8_t removed_count;
+    uint16_t prepared; /* One bit for each row of the configuration: the replica is ready for the next change. */
     struct removed_replica removed[GROUPS_REMOVED_MAX];
 };
 
