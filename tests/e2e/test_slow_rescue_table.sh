@@ -259,7 +259,7 @@ while IFS='|' read -r message command <&3; do
     'shoal abandon') lost_nodes ;;
     'a node that was out'*) restart_beside_out ;;
     'was rolled back'*) two_histories ;;
-    'given up this side') returned_node ;;
+    'given up') returned_node ;;
     'permanently lost') several_directories ;;
     unavailable) one_directory ;;
     'old copies'*) old_copies ;;

@@ -31,7 +31,7 @@ expect 0 "a higher capacity" shoal 1 set 4 capacity=500MiB
 await_status 1 "the office gets all arcs back" '.members[3].replicas == 17'
 
 stop_node 3 # so that the drain cannot end
-timeout 5 "$SHOAL" drain -d "$work/1" 2 >"$work/drain.out" 2>&1
+timeout $((5 * patience)) "$SHOAL" drain -d "$work/1" 2 >"$work/drain.out" 2>&1
 shows 1 '.members[1].state == "draining"' || fail "no drain has begun: $(cat "$work/drain.out")"
 restart_with 4 128
 must_keep_replicas 4 "the smaller office keeps its replicas during a drain"
@@ -74,5 +74,5 @@ await_status 5 "the office is out" '.members[2].state == "out"'
 join 8 5 --zone home --out-after 5s
 await_status 5 "the new node has its arcs" '.members[3].replicas == 17'
 start 7
-await_status 5 "the office is back" '.members[2].state == "up"'
+await_status 5 "the office is back" '.members[2].state == "up" and .members[2].replicas == 17'
 must_keep 5 "a join has not cost the absent office its replicas" '.members[2].replicas == 17'
