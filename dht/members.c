@@ -238,6 +238,15 @@ uint64_t member_seed(const struct member *row) {
     return ring_position(&digest);
 }
 
+bool members_any_is_out(const struct members *m) {
+    for (size_t i = 0; i < members_count(m); i++) {
+        if (members_at(m, i)->state == MEMBER_OUT) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool members_share_host(const struct member *a, const struct member *b) {
     return a->host[0] != '\0' && strcmp(a->host, b->host) == 0;
 }

@@ -117,6 +117,7 @@ int members_new(struct members **ret_members);
 void members_free(struct members *m);
 uint64_t members_epoch(const struct members *m);
 size_t members_count(const struct members *m);
+bool members_any_is_out(const struct members *m);
 const struct member *members_at(const struct members *m, size_t i);
 const struct member *members_find(const struct members *m, uint32_t node);           /* NULL when unknown */
 const struct member *members_find_id(const struct members *m, const uint8_t id[32]); /* any state */

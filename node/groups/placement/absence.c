@@ -164,7 +164,11 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
     if (has_returned(row, member)) {
         return !voters_are_restored(view, &roll);
     }
-    /* A witness or a part-time node can lose its seat because another node is out. */
+    /* A witness or a part-time node can lose its seat because another node is out. The part-time node's copy must
+     * outlast that node's replica, which a voter on the same host may have replaced. */
+    if (member->role == MEMBER_PART_TIME && members_any_is_out(view->members)) {
+        return is_needed(view, &roll, member);
+    }
     return member->role != MEMBER_STEADY && roll.absent.count > 0 && is_needed(view, &roll, member);
 }
 
@@ -213,15 +217,6 @@ static bool are_steady_and_up(const struct members *members, struct arc_nodes no
     return true;
 }
 
-static bool any_is_out(const struct members *members) {
-    for (size_t i = 0; i < members_count(members); i++) {
-        if (members_at(members, i)->state == MEMBER_OUT) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Every look at a goal calls this, so the cheap tests come first. */
 bool absence_bars_move(const struct members *members, struct arc_nodes present, struct arc_nodes goal) {
     present.learner_count = goal.learner_count = 0;
@@ -232,7 +227,7 @@ bool absence_bars_move(const struct members *members, struct arc_nodes present, 
         return false;
     }
     const struct arc_strength now = strength_of(members, present), then = strength_of(members, goal);
-    return strength_reaches(now, then) && !strength_reaches(then, now) && any_is_out(members);
+    return strength_reaches(now, then) && !strength_reaches(then, now) && members_any_is_out(members);
 }
 
 /* ---- chunks ------------------------------------------------------------------------------------------------------ */

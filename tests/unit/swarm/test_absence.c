@@ -14,8 +14,8 @@ struct arc_case {
 };
 
 /* Each word of four letters and a space is a replica on the next node: its host, its zone, its member's state (up,
- * out, draining, gone, or U and O for a witness), and its part (voter, learner, kept learner). The placement without
- * limits has the nodes whose digits are in `placed`. */
+ * out, draining, gone, part-time and up, or U and O for a witness), and its part (voter, learner, kept learner, or -
+ * for none). The placement without limits has the nodes whose digits are in `placed`. */
 static void arc_init(struct arc_case *c, const char *words, unsigned replicas, const char *placed) {
     static const char states[] = "-udog";
     *c = (struct arc_case){0};
@@ -23,15 +23,21 @@ static void arc_init(struct arc_case *c, const char *words, unsigned replicas, c
     for (uint8_t i = 0; (size_t)i * WORD_SIZE < strlen(words); i++) {
         const char *word = words + (size_t)i * WORD_SIZE;
         const bool is_witness = word[2] == 'U' || word[2] == 'O';
-        const char state = (char)(is_witness ? word[2] - 'A' + 'a' : word[2]);
+        const bool is_part_time = word[2] == 'p';
+        const enum member_role data_role = is_part_time ? MEMBER_PART_TIME : MEMBER_STEADY;
+        const char data_state = (char)(is_part_time ? 'u' : word[2]);
+        const char state = (char)(is_witness ? word[2] - 'A' + 'a' : data_state);
         const struct member row = {.node = i + 1u,
                                    .id = {1, i},
                                    .dh = {1, i},
                                    .host = {word[0]},
                                    .zone = {word[1]},
                                    .state = (enum member_state)(strchr(states, state) - states),
-                                   .role = is_witness ? MEMBER_WITNESS : MEMBER_STEADY};
+                                   .role = is_witness ? MEMBER_WITNESS : data_role};
         assert_int_equal(members_apply(c->members, &row, 1), 0);
+        if (word[3] == '-') {
+            continue;
+        }
         c->config.replicas[c->config.count++] =
             (struct raft_replica){.id = row.node,
                                   .node = row.node,
@@ -127,6 +133,13 @@ TEST(a_witness_stays_if_it_or_a_data_node_is_out) {
     assert_true(decide(KEEPS_REPLICA, "axuv axuv bxuv bxOl", 3, "123"));
     assert_false(decide(KEEPS_REPLICA, "axuv axuv axuv cxUl", 3, "123"));
     assert_false(decide(KEEPS_REPLICA, "axuv bxuv dxuv cxOl", 3, "123"));
+}
+
+TEST(a_part_time_node_stays_after_the_replica_of_the_absent_node_has_gone) {
+    assert_true(decide(KEEPS_REPLICA, "axuv axuv bxpv bxok cxpl", 3, "123"));
+    assert_true(decide(KEEPS_REPLICA, "axuv axuv bxpv bxo- cxpl", 3, "123"));
+    assert_false(decide(KEEPS_REPLICA, "axuv axuv bxpv bxo- bxpl", 3, "123"));
+    assert_false(decide(KEEPS_REPLICA, "axuv axuv bxpv bxu- cxpl", 3, "123"));
 }
 
 TEST(a_vote_stays_if_the_quorum_would_be_as_large_without_it) {
