@@ -97,7 +97,8 @@ void scenario_weight_shrinks(struct script *s) {
 }
 
 static bool has_home_capacity(const void *ctx) {
-    return row_of(*(struct sim_fixture *const *)ctx, 2).capacity == HOME_BYTES;
+    const struct swarm_node *own = ctx;
+    return own->ready && members_find(node_members(own->node), own->number)->capacity == HOME_BYTES;
 }
 
 /* The row has the larger capacity, but still the old weight. */
@@ -106,7 +107,9 @@ void scenario_weight_restart(struct script *s) {
     restart_with(d, 2, SHRUNK_BYTES);
     fixture_run_for(d, SETTLE_MS);
     restart_with(d, 2, HOME_BYTES);
-    script_require(s, fixture_run_until(d, SETTLE_MS, has_home_capacity, &d), "the capacity reaches the table");
+    script_require(s, fixture_run_until(d, SETTLE_MS, has_home_capacity, swarm_node(&d->stage.swarm, 2)),
+                   "the capacity reaches the table");
+    fixture_stop(d, 2);
     const struct member before = row_of(d, 2);
     script_require(s, member_space(&before) <= SHRUNK_BYTES, "the trial has yet to pass");
     restart_with(d, 2, HOME_BYTES);
