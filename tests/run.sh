@@ -68,8 +68,8 @@ build_for() { # STAGE
     check | http | release | core) build "$preset" checked ;;
     landing)
         build release all || return
-        # Otherwise, many tests would wait for the one that builds this release.
-        sh tests/e2e/build_release.sh 216dff9a "$root/build/release/shoal-216dff9a"
+        # Otherwise, many tests would wait for the one that builds the previous release.
+        sh tests/compat/previous/program.sh build/release
         ;;
     tidy | distributions) build release ;;
     tsan) build tsan threaded ;;

@@ -2,6 +2,8 @@
 # shellcheck shell=dash disable=SC2154,SC2034 # Variables are shared with tests/e2e/lib.sh and the tests.
 compat=$(cd "$e2e/../compat" && pwd)
 export TZ=UTC
+# shellcheck source=tests/e2e/upgrade_lib.sh
+. "$e2e/upgrade_lib.sh"
 
 # unpack ARCHIVE: replaces the node directories in $work with those of a fixture, and lists them in $nodes.
 unpack() {
@@ -20,20 +22,28 @@ server.accept()[0].close()
 print(server.getsockname()[1])'
 }
 
-# Starts the unpacked nodes on free ports, with $unpacked_options. They remember other ports, so each is given the new ones.
-start_unpacked() {
+# launch_unpacked N...: launches these nodes on free ports, with $unpacked_options. They remember other ports, so each is
+# given the new ones of all $nodes.
+launch_unpacked() {
     local node peers=
     for node in $nodes; do
-        reserve_port >"$work/$node.port"
+        [ -f "$work/$node.port" ] || reserve_port >"$work/$node.port"
         peers="$peers --peer 127.0.0.1:$(cat "$work/$node.port")"
     done
-    for node in $nodes; do
+    for node; do
         # shellcheck disable=SC2086 # a list
         launch "$node" $peers ${unpacked_options:-}
     done
+}
+
+# Starts all unpacked nodes. A swarm that is older than the previous release serves clients once it has upgraded itself.
+start_unpacked() {
     # shellcheck disable=SC2086 # a list
-    await $nodes
-    await_healthy 1 "$(echo "$nodes" | wc -w)"
+    set -- $nodes
+    launch_unpacked "$@"
+    await "$@"
+    await_protocol "$previous_protocol" "$@"
+    await_healthy 1 $#
 }
 
 stop_unpacked() {

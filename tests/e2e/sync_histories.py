@@ -113,9 +113,6 @@ def compare(where, outcomes):
 class History:
     """Makes the same edit in each of several equal directories."""
 
-    sizes = SIZES
-    hides_edits = True
-
     def __init__(self, seed):
         self.seed, self.draw, self.clock = seed, random.Random(seed), 1_700_000_000
         self.name = f"{sys.argv[1]}-{seed}"
@@ -123,7 +120,7 @@ class History:
         self.top.mkdir()
 
     def save(self, tops):
-        name, content = self.draw.choice(PATHS), self.draw.randbytes(self.draw.choice(self.sizes))
+        name, content = self.draw.choice(PATHS), self.draw.randbytes(self.draw.choice(SIZES))
         mode, is_link = self.draw.choice([0o644, 0o600, 0o755]), self.draw.random() < 0.1
         self.clock += 10
         for top in tops:
@@ -150,7 +147,7 @@ class History:
         name, new_name, mode = self.draw.choice(files), self.draw.choice(PATHS), self.draw.choice([0o640, 0o700])
         most = self.draw.sample(files, self.draw.randint(len(files) // 2, len(files)))
         is_link = (tops[0] / name).is_symlink()
-        if kind < 0.45 and self.hides_edits and not is_link:
+        if kind < 0.45 and not is_link:
             self.edit_unseen([top / name for top in tops])
             return
         for top in tops:
@@ -169,15 +166,13 @@ class History:
 class OneWay(History):
     """All worlds copy one source, each into a target of its own."""
 
-    worlds = WORLDS
-
     def __init__(self, seed):
         super().__init__(seed)
         self.edited = self.top / "source"
         self.edited.mkdir()
         self.direction = self.draw.choice(["store", "back", "folders"])
         self.source = f"from/{self.name}/"
-        self.targets = {w: self.top / w if self.direction == "back" else f"{w}/{self.name}/" for w in self.worlds}
+        self.targets = {w: self.top / w if self.direction == "back" else f"{w}/{self.name}/" for w in WORLDS}
         self.options = self.draw_options()
         self.upgrade_round = self.draw.randint(1, ROUNDS - 1)
 
@@ -221,7 +216,7 @@ class OneWay(History):
                 must("sync", "--delete", "--allow-empty", self.edited, self.source)
             options = self.options if self.draw.random() < 0.8 else self.draw_options()
             options = [*options, "--dry-run"] if self.draw.random() < 0.1 else options
-            outcomes = {world: self.run(world, number, options) for world in self.worlds}
+            outcomes = {world: self.run(world, number, options) for world in WORLDS}
             compare(f"seed {self.seed}, round {number}, {self.direction} {options}", outcomes)
             for _ in range(self.draw.randint(0, 5)):
                 self.change([self.edited])
@@ -229,18 +224,9 @@ class OneWay(History):
                 self.change_targets()
 
 
-class OneWayWithoutBase(OneWay):
-    """Release 0.7.0 has no base, and so misses an edit that keeps size and time."""
-
-    worlds = ["old", "new"]
-    hides_edits = False
-
-
 class TwoWay(History):
     """Three machines share a folder. In the mixed world, the first keeps the old program, the second is upgraded, and
     the third begins with the new one."""
-
-    sizes = [size for size in SIZES if size > 0]  # Release 0.8.0 makes a second conflict copy of equal content.
 
     def __init__(self, seed):
         super().__init__(seed)
@@ -252,8 +238,6 @@ class TwoWay(History):
         directory, folder = self.machines[machine][WORLDS.index(world)], f"{world}/{self.name}/"
         program = program_of(world, number >= self.upgrade_rounds[machine])
         result = shoal(program, "sync", "--two-way", "--json", "-v", *options, directory, folder, state=world)
-        if "--allow-empty" in options:  # Release 0.8.0 lets no confirmation travel.
-            shoal("new", "rm", f"{folder}{HOME}/._confirmed-1")
         trees = {"directory": describe_directory(directory, dates_links=False), "folder": describe_folder(folder)}
         return {**outcome_of(result, directory, folder), **trees}
 
@@ -273,7 +257,7 @@ class TwoWay(History):
                     self.change(self.machines[machine])
 
 
-KINDS = {"one-way": OneWay, "one-way-0.7.0": OneWayWithoutBase, "two-way": TwoWay}
+KINDS = {"one-way": OneWay, "two-way": TwoWay}
 for one in range(int(sys.argv[4]), int(sys.argv[4]) + int(sys.argv[5])):
     history = KINDS[sys.argv[1]](one)
     history.play()

@@ -54,13 +54,10 @@ describe_mounts 1 >"$work/mounts"
 diff -au "$compat/0.4.0/mounts.txt" "$work/mounts" || fail "a tree differs"
 ok "the file system and its snapshots have all attributes"
 
-has_history() {
-    put_text 1 home/probe text && shoal 1 ls --at now home/probe >/dev/null 2>&1
-}
 past=$(shoal 1 snapshot --json ls home | jq -r '.[0].created')
+must put_text 1 home/probe text
+expect 0 "the file system has a history since its upgrade" shoal 1 ls --at now home/probe
 refused 1 history "--at does not trust the dates of that release" shoal 1 ls --at "$past" home/work/
-wait_for 60 "the upgrade" has_history
-refused 1 history "nor does it after the upgrade" shoal 1 ls --at "$past" home/work/
 must shoal 1 undo home/work/closed/file
 [ "$(stat_json 1 home/work/closed/ '"\(.mode) \(.uid):\(.gid)"')" = '0700 12:34' ] || fail "undo has opened a directory"
 ok "undo restores a directory that the release has removed"

@@ -2,6 +2,8 @@
 # Bucket records, versioning and object lock through the library and the commands, and after a restore or a rescue.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/upgrade_lib.sh
+. "$e2e/upgrade_lib.sh"
 # shellcheck source=tests/e2e/backup_lib.sh
 . "$e2e/backup_lib.sh"
 export XDG_CONFIG_HOME="$work/config"
@@ -97,6 +99,7 @@ tar -xJf "$e2e/../compat/objects-8/node.tar.xz" -C "$work/4"
 tar -xJf "$e2e/../compat/backup-1/objects.tar.xz" -C "$work"
 start 3
 start 4
+await_protocol "$newest_protocol" 4
 found 5 --arcs 16 --replicas 1
 expect 0 "a restore of the backup that 0.3.0 made of that fixture" shoal 5 restore "$work/objects"
 [ "$(shoal 5 bucket stat --json packed | jq -r '"\(.class) \(.after_seconds) \(.compress)"')" = "coded 86400 zstd" ] ||

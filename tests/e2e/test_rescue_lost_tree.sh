@@ -1,6 +1,5 @@
 #!/bin/sh
 # A file system whose tree a rescue has lost refuses files by every route, until it is removed and created again (I11).
-# With SHOAL_BEFORE, that release makes the rescue and stores what it accepts.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -33,16 +32,9 @@ refuses_all() {
     ok "every route refuses $1"
 }
 
-find_stray() {
-    stray=$(shoal 1 ls -r "$tree/" 2>&1 | sed -n "s/.*but '\(.*\)' was stored afterwards.*/\1/p")
-    [ -n "$stray" ]
-}
-
 echo text >"$work/small"
 : >"$work/empty"
 random_file "$work/large" 100000
-current=$SHOAL
-SHOAL=${SHOAL_BEFORE:-$SHOAL}
 swarm 2 --arcs 8 --replicas 1
 for tree in $(seq -f tree%g 16); do
     shoal 1 bucket create "$tree" layout=fs || fail "cannot create a file system"
@@ -57,21 +49,15 @@ find_tree 0 || fail "no tree has survived"
 expect 0 "so does a surviving file system" put 1 "$work/large" "$tree/large"
 find_tree 3 || fail "no tree is lost"
 
-for i in $(seq 12); do
-    run put 1 "$work/small" "$tree/stray$i"
-    [ "$status" -eq 3 ] || [ "$SHOAL" != "$current" ] || fail "a put has ended with status $status"
+for name in $(seq -f "$tree/%g" 12); do
+    is_refused put "$work/small" "$name"
 done
 stop_node 1
-SHOAL=$current
 start 1
 refuses_all "after a restart"
 run shoal 1 bucket set "$tree" sse=default
 refuses_all "after a change of the bucket"
 
-while find_stray; do
-    expect 0 "the copy of $stray" shoal 1 cp "$tree/$stray" "docs/$stray"
-    expect 0 "its removal" shoal 1 rm --now "$tree/$stray"
-done
 expect 0 "the removal of the bucket" shoal 1 bucket rm "$tree"
 expect 0 "its creation" shoal 1 bucket create "$tree" layout=fs
 expect 0 "a put" put 1 "$work/large" "$tree/new"

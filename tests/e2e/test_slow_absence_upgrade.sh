@@ -1,17 +1,11 @@
 #!/bin/sh
-# A swarm of release 0.8.0 with a node that is out upgrades, rolls back, and upgrades again (I16, I27).
+# A swarm of the previous release with a node that is out upgrades, rolls back, and upgrades again (I16, I27).
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 set -u
 . "$(dirname "$0")/lib.sh"
 . "$e2e/absence_lib.sh"
-
-new=$SHOAL
-old=${OLD_SHOAL:-$TOOLS/shoal-41c013be}
-sh "$e2e/build_release.sh" 41c013be "$old" || exit
-
-runs_protocol() { # VERSION
-    [ "$("$new" upgrade -d "$work/1" --json | jq .active)" = "$1" ]
-}
+. "$e2e/upgrade_lib.sh"
+need_previous
 
 # switch_to PROGRAM FOLDER: restarts the running nodes in turn, and stores files after each.
 switch_to() {
@@ -23,7 +17,7 @@ switch_to() {
         await_status $node "node $node is back" settled
         store "$2$node" 2 100000
     done
-    runs_protocol 14 || fail 'the upgrade is finalized without the node that is out'
+    upgrade_shows 1 ".active == $previous_protocol" || fail 'the upgrade is finalized without the node that is out'
 }
 
 SHOAL=$old
@@ -37,8 +31,7 @@ switch_to "$new" again
 ok 'the swarm upgrades, rolls back and upgrades again while a node is out'
 
 restart 2
-newest=$("$new" upgrade -d "$work/1" --json | jq '[.nodes[].newest] | max')
-wait_for 90 'the swarm finalizes when the node is back' runs_protocol "$newest"
+await_protocol "$newest_protocol" 1
 await_status 1 'the swarm is complete again' '.verdict.state == "ok" and node(2).state == "up" and settled'
 for folder in before upgraded4 upgraded3 upgraded1 rolled4 rolled3 rolled1 again4 again3 again1; do
     must_have_all 2 $folder
@@ -47,7 +40,7 @@ ok 'it has the files of all stages'
 
 go_out 2
 stop_node 4
-refused 1 "protocol version $newest" 'the old program refuses a directory whose groups keep a learner' \
+refused 1 "protocol version $newest_protocol" 'the old program refuses an upgraded directory' \
     "$old" node -d "$work/4" --listen 127.0.0.1:0
 restart 4
 deletions=$(grep -c 'deleting local replica' "$work/2.log")

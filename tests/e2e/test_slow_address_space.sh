@@ -1,11 +1,13 @@
 #!/bin/sh
-# A node stores, returns and scrubs three times its address space, and survives kills. So does a store that 0.7.0 has filled.
+# A node stores, returns and scrubs three times its address space, and survives kills.
+# So does a store that the previous release has begun.
 # shellcheck shell=dash source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/address_space_lib.sh
 . "$e2e/address_space_lib.sh"
-old=$TOOLS/shoal-216dff9a
-[ -x "$old" ] || sh "$e2e/build_release.sh" 216dff9a "$old" || exit
+# shellcheck source=tests/e2e/upgrade_lib.sh
+. "$e2e/upgrade_lib.sh"
+need_previous
 limit_kib=800000
 files=$((3 * limit_kib * 1024 / seed_bytes + 1))
 
@@ -34,8 +36,9 @@ is_small() {
 "$program" init -d "$work/1" --arcs 16 --replicas 1 >/dev/null || fail "no swarm is founded"
 grow_and_check
 
-"$old" init -d "$work/1" --arcs 16 --replicas 1 >/dev/null || fail "0.7.0 founds no swarm"
+"$old" init -d "$work/1" --arcs 16 --replicas 1 >/dev/null || fail "the previous release founds no swarm"
 start_limited $limit_kib "$old"
-fill_until_refused
+wait_for 30 "the first put" store_next
+fill_to $((files / 8))
 kill_nodes 1
 grow_and_check

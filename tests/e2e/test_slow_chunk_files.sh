@@ -5,6 +5,8 @@
 #   SEED         selects the unsynced writes that a cut keeps (default 1)
 # shellcheck shell=dash disable=SC2015 # the last command of such a list ends the test
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/upgrade_lib.sh
+. "$e2e/upgrade_lib.sh"
 
 program=$SHOAL
 seed=$((${SEED:-1} * 1000))
@@ -63,6 +65,7 @@ for format in 4 6; do
     mkdir "$work/$format"
     tar -xJf "$e2e/../compat/store$format/chunk_files.tar.xz" -C "$work/$format"
     SHOAL=$program start $format
+    await_protocol "$newest_protocol" $format
     check_fixture $format
     [ "$(files_of $format)" -eq 3 ] || fail "the fixture has $(files_of $format) files"
     wait_for 60 "the store has an index" test -e "$work/$format/chunks/index/data.mdb"
@@ -71,22 +74,21 @@ for format in 4 6; do
     ok "a stored directory of format $format opens whole, also without a limit"
 done
 
-# Until the upgrade is finalized, the index keeps a layout that 0.5.0 can maintain.
 mkdir "$work/8"
 tar -xJf "$e2e/../compat/store6/chunk_files.tar.xz" -C "$work/8"
-start 8 --upgrade hold
+start 8
+await_protocol "$newest_protocol" 8
 for i in 11 12 13 14 15 16; do
     store 8 "$i" || fail "file $i cannot be stored"
 done
-[ "$(files_of 8)" -gt 3 ] && ! has_format 8 8 || fail "a held upgrade changes the format, with $(files_of 8) files"
-shoal 8 upgrade resume >/dev/null || fail "the upgrade cannot be resumed"
+[ "$(files_of 8)" -gt 3 ] || fail "39 MB are in $(files_of 8) files"
 wait_for 60 "the format is raised" has_format 8 8
 kill_nodes 8
 start 8
 check_fixture 8
 check 8 11 16
 stop_node 8
-ok "format 6 becomes 8 only after the upgrade is finalized"
+ok "format 6 grows, and becomes 8"
 
 shoal 5 rescue --from "$work/6" --yes >"$work/stdout" 2>&1 || fail "the rescue fails: $(cat "$work/stdout")"
 SHOAL=$program start 5
@@ -108,26 +110,14 @@ grep -q 'the index is missing' "$work/6.log" || fail "a missing index is not rep
 stop_node 6
 ok "a missing index loses nothing"
 
-# --- a swarm at protocol 7 ------------------------------------------------------------------------------------------
+# --- a store of one file --------------------------------------------------------------------------------------------
 
 mkdir "$work/old"
 tar -xJf "$e2e/../compat/0.2.0/founded.tar.xz" -C "$work/old"
 mv "$(dirname "$(find "$work/old" -name chunks)")" "$work/1"
-start 1 --upgrade hold
-count=0
-while store 1 "$count"; do
-    count=$((count + 1))
-    [ "$count" -lt 20 ] || fail "the limit never applies"
-done
-grep -q 'disk full' "$work/stderr" && [ "$count" -gt 0 ] || fail "after $count files: $(cat "$work/stderr")"
-[ "$(files_of 1)" -eq 1 ] && ! grep -q 'shoal store [468]' "$work/1/chunks/data.mdb" || fail "the layout changed too early"
-kill_nodes 1
 start 1
-check 1 0
-ok "before the upgrade, the limit means a full disk"
-
-shoal 1 upgrade resume >/dev/null || fail "the upgrade cannot be resumed"
-for i in $(seq "$count" 11); do
+await_protocol "$newest_protocol" 1
+for i in $(seq 0 11); do
     wait_for 60 "file $i is stored" store 1 "$i"
 done
 [ "$(files_of 1)" -ge 3 ] || fail "36 MB are in $(files_of 1) files"

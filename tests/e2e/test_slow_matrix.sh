@@ -5,9 +5,12 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/s3_lib.sh
 . "$e2e/s3_lib.sh"
+# shellcheck source=tests/e2e/upgrade_lib.sh
+. "$e2e/upgrade_lib.sh"
 
 [ -z "${SANITIZE:-}" ] || skip "Python cannot load a library that was built with a sanitizer"
 need_s3_clients
+need_previous
 top=$(realpath "$e2e/../..")
 
 at_end() {
@@ -16,18 +19,11 @@ at_end() {
     done
 }
 
-# test_slow_rolling_upgrade.sh leaves the release that it has built beside the program.
-for release in ${SAMPLE_ALL:+88d52cbb aa2a776a}; do
-    sh "$e2e/build_release.sh" "$release" "$TOOLS/shoal-$release" || exit
-done
-[ ! -x "$TOOLS/shoal-88d52cbb" ] || : "${SHOAL_0_3_0:=$TOOLS/shoal-88d52cbb}"
-[ ! -x "$TOOLS/shoal-aa2a776a" ] || : "${SHOAL_0_4_0:=$TOOLS/shoal-aa2a776a}"
-
 umask 022
 expect 0 "a master key for SSE-S3" "$SHOAL" sse-key add "$work/sse.keys" first
 # With an empty environment, no client finds the user's keys, logins or proxy.
 env -i PATH="$PATH" HOME="$work" WORK="$work" MATRIX="${MATRIX:-${SAMPLE_ALL:+all}}" AWS_EC2_METADATA_DISABLED=true \
-    SHOAL="$SHOAL" SHOAL_LIBRARY="$TOOLS/libshoal.so.0" SHOAL_0_3_0="${SHOAL_0_3_0:-}" SHOAL_0_4_0="${SHOAL_0_4_0:-}" \
+    SHOAL="$SHOAL" SHOAL_LIBRARY="$TOOLS/libshoal.so.0" SHOAL_PREVIOUS="$old" \
     PYTHONPATH="$top/cli/python:$top/tests/s3" PYTHONPYCACHEPREFIX="$s3_venv/cache" \
     "$s3_venv/bin/python" "$top/tests/matrix/run.py" "$(sh "$top/tests/sample.sh" number matrix)" ||
     fail "the matrix; repeat a cell with MATRIX=NAME"

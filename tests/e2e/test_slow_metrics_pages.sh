@@ -1,11 +1,10 @@
 #!/bin/sh
-# Metrics that exceed one response arrive whole, and release 0.7.0 works as the client, the node or the other member.
+# Metrics that exceed one response arrive whole, and the previous release works as the client, the node or the other member.
 # shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2154
 . "$(dirname "$0")/lib.sh"
-
-new=$SHOAL
-old=${OLD_SHOAL:-$TOOLS/shoal-216dff9a}
-[ -x "$old" ] || sh "$e2e/build_release.sh" 216dff9a "$old" || exit
+# shellcheck source=tests/e2e/upgrade_lib.sh
+. "$e2e/upgrade_lib.sh"
+need_previous
 
 use() { # N
     for command in status peers scrub bandwidth upgrade lost invite 'invite --list' 'client ls' 'ok-to-stop 1' 'lost --accept'; do
@@ -39,34 +38,28 @@ found 1 --arcs 4 --replicas 2
 await_healthy 1 1 # The first status request adds series, and a starting node sends one itself.
 "$old" metrics -d "$work/1" | series >"$work/first"
 "$new" metrics -d "$work/1" | series | cmp -s - "$work/first" || fail "a new client lacks metrics of an old node"
-mkdir "$work/tree"
-expect 0 "sync works with a node that has no verdict" "$new" sync -q -d "$work/1" "$work/tree" docs/
-[ ! -s "$work/stderr" ] || fail "sync complains: $(cat "$work/stderr")"
 
 SHOAL=$new
 join 2 1
 await_healthy 2 2
-"$old" metrics -d "$work/2" | series >"$work/unpaged"
-[ -z "$(comm -23 "$work/first" "$work/unpaged")" ] || fail "an old client gets fewer series from a new node"
 use 2
 shoal 2 metrics | series >"$work/paged"
 is_complete "$work/paged" || fail "series vanish or repeat after ordinary commands"
 [ "$(wc -c <"$work/paged")" -gt 262144 ] || fail "the metrics fit one response"
-"$old" metrics -d "$work/2" | grep -q 'operation="put",result="io"} 0' || fail "an old client loses the series of puts"
+"$old" metrics -d "$work/2" | series >"$work/paged"
+is_complete "$work/paged" || fail "an old client lacks metrics of a new node"
 ok "no series vanishes after ordinary commands"
 
 for program in "$old" "$new"; do
     for via in 1 2; do
         serve_dashboard "$program" $via
         wait_for 30 "$program scrapes node 1 through node $via" scrapes 1
-        wait_for 30 "$program scrapes node 2 through node $via" scrapes 2
+        wait_for 30 "$program scrapes all of node 2 through node $via" scrapes_all 2
     done
 done
-wait_for 30 "the dashboard has all series of its own node" scrapes_all 2
 ok "dashboards of both releases scrape a mixed swarm"
 
-stop_node 1
-start 1
+restart_with "$new" 1
 serve_dashboard "$new" 1
 wait_for 120 "the dashboard has all series of another node" scrapes_all 2
-ok "after the upgrade, pages pass between nodes"
+ok "pages pass between upgraded nodes"

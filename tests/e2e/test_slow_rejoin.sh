@@ -1,6 +1,6 @@
 #!/bin/sh
 # Node 3 is stopped while all members that it knows are replaced, and needs an operator: it has moved to an address that
-# no member knows, or its swarm runs a release that signs no tables.
+# no member knows.
 . "$(dirname "$0")/lib.sh"
 . "$e2e/rejoin.sh"
 
@@ -35,16 +35,3 @@ shoal 3 rescue --peer "new=127.0.0.1:$(cat "$work/4.port")" | grep -q 'requests 
     fail "rescue does not take the address of a member that it does not know"
 start 3
 finds_members 'rescue --peer'
-kill_nodes 3 4 5
-rm -r "${work:?}"/[1-5] "$work"/[1-5].*
-
-new=$SHOAL
-SHOAL=${OLD_SHOAL:-$TOOLS/shoal-361ed56}
-sh "$e2e/build_release.sh" 361ed56 "$SHOAL" || exit
-strand
-SHOAL=$new
-start 3
-wait_for 60 "node 3 names the command" grep -q "restart it with 'shoal node --join TICKET'" "$work/3.log"
-stop_node 3
-start 3 --join "$(shoal 4 invite)"
-is_back 'through the ticket'

@@ -1,12 +1,13 @@
 #!/bin/sh
 # The soak test of `sync --two-way` (tests/soak/two_way.py), for SOAK_SECONDS, with SOAK_RATE changes a second, and SEED.
-# One watcher is of release 0.8.0. With SHOAL_ZIP and WINDOWS_BUILD, as for the scripts in tests/windows, one runs under Wine.
-old=${TOOLS:-$(dirname "$SHOAL")}/shoal-41c013be
-sh "$(dirname "$0")/build_release.sh" 41c013be "$old" || exit
+# One watcher is of the previous release. With SHOAL_ZIP and WINDOWS_BUILD, as for the scripts in tests/windows, one runs under Wine.
 # shellcheck shell=dash source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/mounts_lib.sh
 . "$e2e/mounts_lib.sh"
+# shellcheck source=tests/e2e/upgrade_lib.sh
+. "$e2e/upgrade_lib.sh"
+need_previous
 seed=${SEED:-$(sh "$e2e/../sample.sh" number two-way)}
 cd "$work" || exit 1
 

@@ -1,13 +1,12 @@
 #!/bin/sh
-# A swarm of release 0.6.0 with unequal disks that other files half fill is upgraded, and moves no data.
+# A swarm of the previous release with unequal disks that other files half fill is upgraded, and moves no data.
 # shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2154
 . "$(dirname "$0")/isolated.sh"
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/unequal_lib.sh"
-
-new=$SHOAL
-SHOAL=${OLD_SHOAL:-$TOOLS/shoal-348af18c}
-[ -x "$SHOAL" ] || sh "$e2e/build_release.sh" 348af18c "$SHOAL" || exit
+. "$(dirname "$0")/upgrade_lib.sh"
+need_previous
+SHOAL=$old
 
 disk 1 512 100
 disk 2 256 100
@@ -24,7 +23,7 @@ for node in 1 2 3 4 5; do
     start $node
     await_healthy 1 5
 done
-wait_for 120 "the upgrade is finalized" is_final
+await_protocol "$newest_protocol" 1
 
 # A node follows other programs' files after a minute.
 has_moved() {

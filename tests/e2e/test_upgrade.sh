@@ -1,48 +1,44 @@
 #!/bin/sh
-# shoal upgrade and shoal version, on the directories of release 361ed56 and on a new swarm; the socket's handshake.
+# shoal upgrade and shoal version, on the directories of the previous release and on a new swarm; the socket's handshake.
 # test_slow_rolling_upgrade.sh uses the old program itself.
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/../compat/lib.sh"
-
-shows() { # N FILTER
-    [ "$(shoal "$1" upgrade --json | jq -r "$2")" = true ]
-}
 
 "$SHOAL" version >"$work/version"
 grep -qE '^commit ([0-9a-f]{12}|unknown)' "$work/version" || fail 'version shows no commit'
 grep -q '^store format [0-9]' "$work/version" || fail 'version shows no store format'
 grep -qx 'supported stores 3-8' "$work/version" || fail 'version does not show all store formats'
 "$SHOAL" help version | grep -q 'begins in the store format' || fail 'the help does not explain the formats'
-newest=$(sed -n 's/^peer protocol 6-//p' "$work/version")
+read -r _ release <"$compat/previous/release.txt"
 
-unpack "$compat/361ed56/stopped.tar.xz"
+unpack "$compat/$release/killed.tar.xz"
 unpacked_options='--upgrade hold'
 start_unpacked
-wait_for 20 'the hold' shows 2 '.active == 6 and .state == "held" and ([.nodes[].rollback] == [true, true, true])'
-ok 'a swarm of 361ed56 starts at version 6, and --upgrade hold keeps it there'
+wait_for 20 'the hold' upgrade_shows 2 ".active == $previous_protocol and .state == \"held\" and all(.nodes[]; .rollback)"
+ok "--upgrade hold keeps a swarm of $release at version $previous_protocol"
 refused 2 'unknown action' 'an unknown action is refused' shoal 1 upgrade finalise
 
 stop_node 3
 refused 4 'unreachable node 3' 'finalize names an unreachable member' shoal 1 upgrade finalize
-shows 1 '.held and .nodes[2].reachable == false' || fail 'a refused finalize ended the hold'
+upgrade_shows 1 '.held and .nodes[2].reachable == false' || fail 'a refused finalize ended the hold'
 start 3
 await_healthy 3 3
-shows 3 .held || fail 'the hold did not survive a restart'
+upgrade_shows 3 .held || fail 'the hold did not survive a restart'
 expect 0 'resume ends the hold' shoal 3 upgrade resume
-shows 1 '.held | not' || fail 'another node still has the hold'
+upgrade_shows 1 '.held | not' || fail 'another node still has the hold'
 expect 0 'hold' shoal 2 upgrade hold
 expect 0 'finalize' shoal 1 upgrade finalize
 for n in 1 2 3; do
-    shows "$n" ".active == $newest and .state == \"current\" and ([.held, .nodes[].rollback] | any | not)" ||
+    upgrade_shows "$n" ".active == $newest_protocol and .state == \"current\" and ([.held, .nodes[].rollback] | any | not)" ||
         fail "node $n is not upgraded"
 done
-contents 2 | diff -u "$compat/361ed56/stopped.contents" - || fail 'the upgrade changed the data'
+contents 2 | diff -u "$compat/$release/killed.contents" - || fail 'the upgrade changed the data'
 expect 0 'finalize again changes nothing' shoal 2 upgrade finalize
 stop_unpacked
 
 found 4 --arcs 4
-shows 4 ".active == $newest" || fail 'a new swarm does not start at the newest version'
-shoal 4 metrics | grep -qx "shoal_protocol_active $newest" || fail 'the metric shows another version'
+upgrade_shows 4 ".active == $newest_protocol" || fail 'a new swarm does not start at the newest version'
+shoal 4 metrics | grep -qx "shoal_protocol_active $newest_protocol" || fail 'the metric shows another version'
 expect 0 'the socket negotiates versions and survives unknown requests' \
     /usr/bin/python3 "$e2e/socket_versions.py" "$work/4"

@@ -69,10 +69,6 @@ must_keep() { # N WHAT FILTER
     ok "$2"
 }
 
-is_final() {
-    [ "$(shoal 1 upgrade --json | jq .active)" -ge 13 ]
-}
-
 # Requests fail while node N restarts. $work/traffic keeps the acknowledged files.
 send_traffic() { # N
     local count=0

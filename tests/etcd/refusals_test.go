@@ -97,44 +97,6 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
-// TestOldProtocol needs a swarm that is held at protocol 11. The same gateway accepts everything after the upgrade.
-func TestOldProtocol(t *testing.T) {
-	g, head := startGateway(t, *node), strings.Repeat("h", 360)
-	put := func(part string, count int) *pb.PutRequest {
-		return &pb.PutRequest{Key: []byte(strings.Repeat(part, count))}
-	}
-	comparesRange := flatTxn("k", 1, 1)
-	comparesRange.Compare[0].RangeEnd = []byte("b")
-	limits := []limit{
-		{codes.InvalidArgument, put("t", textKeyMax+1), put("t", textKeyMax)},
-		{codes.InvalidArgument, put("\xff", binaryKeyMax+1), put("\xff", binaryKeyMax)},
-		{codes.Unimplemented, comparesRange, &pb.TxnRequest{Compare: comparesRange.Compare}},
-		{codes.InvalidArgument, flatTxn("k", 64, 65), flatTxn("k", 64, 64)},
-		{codes.OutOfRange, &pb.LeaseGrantRequest{TTL: daySeconds + 1}, &pb.LeaseGrantRequest{TTL: daySeconds}},
-		{codes.ResourceExhausted, deleteRange("d", "e"), deleteRange("d000001", "e")},
-	}
-	g.fill(t, "d", 4097)
-	g.checkLimits(t, limits)
-	g.putAll(t, numbered(head, 1000), "")
-	if r := must(g.Delete(t.Context(), head+"000001", clientv3.WithRange(head+"000999"+head))); r.Deleted != 999 {
-		t.Errorf("a delete with long bounds removed %d keys", r.Deleted)
-	}
-
-	must(shoal("upgrade", "-d", *node, "finalize").Output())
-	g.fill(t, "d", 4097)
-	s := server{g.address, dial(t, g.address)}
-	for _, c := range limits {
-		await(t, "the upgrade for "+show(c.refused), func() bool {
-			_, result := s.call(c.refused, false)
-			return result.Err() == nil
-		})
-	}
-	both := must(g.Get(t.Context(), "t", clientv3.WithPrefix())).Kvs
-	if len(both) != 2 || len(both[0].Key) != textKeyMax || len(both[1].Key) != textKeyMax+1 {
-		t.Errorf("the keys from before and after the upgrade: %v", both)
-	}
-}
-
 // expectDelete deletes a prefix, and requires one event for each key, in order and in one revision.
 func (g *gateway) expectDelete(t *testing.T, prefix string, keys []string, options ...clientv3.OpOption) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -3,21 +3,12 @@ cell has its own."""
 
 import itertools
 
-from clients import S3, Command, Release030, Release040, Remote, clients_for, read_local
+from clients import S3, Command, Previous, Remote, clients_for, read_local
 from file_checks import verify_rules
 from kinds import ENCRYPTED, KINDS_WITH_KEYS, LAYOUT, SSE, kinds_named, name_in
 from outcomes import Failure, failure_of, may_refuse
 from samples import compare, owners, store_sample
 from testbed import Testbed, new_directory
-
-
-def causes(kind, client):
-    """An earlier release cannot save or restore a kind that it does not know."""
-    if client is Release030 and (kind.is_encrypted or kind.is_fs):
-        return [ENCRYPTED, LAYOUT, "format"]
-    if client in (Release030, Release040) and kind.sse in ("default", "required"):
-        return [SSE, "format"]
-    return []
 
 
 class Backup:
@@ -37,10 +28,7 @@ class Backup:
                 for writer in writers
             ]
             self.settings = bed.settings(self.bucket)
-            with may_refuse(
-                causes(kind, saver), lambda: list(self.path.glob("snapshots/*"))
-            ):
-                saver(bed.admin).run("backup", self.path)
+            saver(bed.admin).run("backup", self.path)
 
     def verify(self, bed):
         settings = bed.settings(self.bucket)
@@ -59,8 +47,7 @@ class Backup:
 def restore_swarm(_, kind, saver, restorer):
     backup = Backup(kind, saver)
     with Testbed(node_count=1, is_empty=True) as bed:
-        with may_refuse(causes(kind, restorer), lambda: bed.admin.library.buckets()):
-            restorer(bed.admin).run("restore", backup.path)
+        restorer(bed.admin).run("restore", backup.path)
         bed.swarm.main = backup.key
         backup.verify(bed)
         if kind.name == "locked":
@@ -114,12 +101,12 @@ def restore_directory(bed, kind):
 
 
 def cells():
-    pairs = [(Command, Command), (Remote, Remote)]
-    for release in Release030, Release040:
-        if not release.missing:
-            pairs.append((release, Command))
-    if not Release040.missing:
-        pairs.append((Command, Release040))
+    pairs = [
+        (Command, Command),
+        (Remote, Remote),
+        (Previous, Command),
+        (Command, Previous),
+    ]
     yield from (
         (restore_swarm, kind, *pair) for kind in KINDS_WITH_KEYS for pair in pairs
     )

@@ -163,18 +163,9 @@ class Remote(Command):
     remote = True
 
 
-class Release030(Command):
-    name = "0.3.0"
-    traits = set()
-    program = os.environ.get("SHOAL_0_3_0")
-    missing = None if program else "SHOAL_0_3_0 is not set"
-
-
-class Release040(Command):
-    name = "0.4.0"
-    traits = {"bucket-key"}
-    program = os.environ.get("SHOAL_0_4_0")
-    missing = None if program else "SHOAL_0_4_0 is not set"
+class Previous(Command):
+    name = "previous"
+    program = os.environ["SHOAL_PREVIOUS"]
 
 
 class Pipe(Command):
@@ -674,8 +665,8 @@ CLIENTS = [
     Multipart,
     Dashboard,
     Mount,
+    Previous,
 ]
-CLIENTS += [Release030, Release040]
 
 
 def clients_for(operation, condition=""):

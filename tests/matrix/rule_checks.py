@@ -5,15 +5,7 @@ import itertools
 import json
 
 import botocore.exceptions
-from clients import (
-    S3,
-    Command,
-    Release030,
-    Release040,
-    clients_for,
-    folder_of,
-    reporting,
-)
+from clients import S3, Command, clients_for, folder_of, reporting
 from file_checks import exists
 from harness import wait_for
 from kinds import DEFAULT_SSE, ENCRYPTED, KINDS_WITH_KEYS, LAYOUT, NOTIFICATION, name_in
@@ -348,9 +340,7 @@ def cells():
     yield from itertools.product(
         [set_keep, set_size, set_several, set_contradiction], kinds, setters
     )
-    # The released commands are older than these two settings.
-    current = [client for client in setters if client not in (Release030, Release040)]
-    yield from itertools.product([set_public, set_expire], kinds, current)
+    yield from itertools.product([set_public, set_expire], kinds, setters)
     # The stored size of a file in a file system cannot be read. SSE-C is no property of a bucket.
     measurable = [kind for kind in kinds if not kind.is_fs and kind.sse != "customer"]
     yield from itertools.product([set_coded, set_compressed], measurable, setters)

@@ -15,7 +15,6 @@ import remedy_checks
 import rule_checks
 import tree_checks
 from clients import CLIENTS
-from known_faults import known_fault
 from outcomes import Refusal, Warned
 from testbed import WORK, Testbed
 
@@ -56,8 +55,6 @@ def select(cells, patterns, seed):
 def run_cell(bed, cell):
     """Returns the outcome and its explanation. A cell makes the same random choices in every run."""
     check, *arguments = cell
-    if fault := known_fault(name_of(cell)):
-        return "known", fault
     random.seed(name_of(cell))
     try:
         check(bed, *arguments)

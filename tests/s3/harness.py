@@ -81,8 +81,8 @@ class Process(nodes.Daemon):
 class Gateway(Process):
     def __init__(self, stem, data, key, certificate, options, program=SHOAL):
         tls = ["--cert", certificate, "--key", certificate.with_suffix(".key")] if certificate else []
-        # The number is the same on every machine. An earlier release may lack the option.
-        threads = [] if "--threads" in options or program != SHOAL else ["--threads", 2]
+        # The number is the same on every machine.
+        threads = [] if "--threads" in options else ["--threads", 2]
         super().__init__(stem, "s3", "-d", data, "--listen", "127.0.0.1:0", *tls, *threads, *options, program=program)
         self.key, self.certificate = key, certificate and str(certificate)
         self.host = f"127.0.0.1:{self.port}"

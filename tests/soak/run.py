@@ -25,7 +25,6 @@ from routes import S3, Commands, Etcd, Jobs, Mounts  # noqa: E402
 from services import MOUNTS, Services  # noqa: E402
 from swarm import LAYOUTS, Swarm  # noqa: E402
 
-OLD_RELEASE = "41c013be"  # 0.8.0
 ARCHIVE_FILES = 24
 
 
@@ -149,9 +148,8 @@ def run_isolated(args):
 
 
 def old_program(program):
-    old = program.with_name(f"shoal-{OLD_RELEASE}")
-    subprocess.run(["sh", TESTS / "e2e/build_release.sh", OLD_RELEASE, old], check=False)
-    return old
+    command = ["sh", TESTS / "compat/previous/program.sh", program.parent]
+    return Path(subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout.strip())
 
 
 def positive(text):
@@ -166,7 +164,7 @@ def parse_arguments():
 
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=path, help="the program to test, such as build/dev/shoal")
-    parser.add_argument("--old", type=path, help="start with this program of release 0.8.0 (default: build it)")
+    parser.add_argument("--old", type=path, help="start with this program of the previous release (default: build it)")
     parser.add_argument("--seconds", type=positive, default=3600, help="inject faults for this long (default: 3600)")
     parser.add_argument("--seed", type=int, default=random.randrange(10**9), help="repeat the faults of this seed")
     parser.add_argument("--rate", type=positive, default=2, help="limit each route's writes a second (default: 2)")

@@ -1,12 +1,14 @@
 #!/bin/sh
-# build_release.sh COMMIT PROGRAM: builds an earlier release from the git history, unless PROGRAM exists. Tests that need
-# the same release share one build. The exit status is 77 if the checkout lacks the commit.
+# program.sh DIRECTORY: prints the path of the previous release's program. The first call builds it from the git history, and
+# keeps it in DIRECTORY. The exit status is 77 if the checkout lacks the commit.
 set -eu
-commit=$1
-program=$2
-top=$(cd "$(dirname "$0")/../.." && pwd)
+here=$(cd "$(dirname "$0")" && pwd)
+top=$here/../../..
+read -r commit _ <"$here/release.txt"
+program=$(realpath "$1")/shoal-$commit
+echo "$program"
+exec >&2 9>"$program.lock"
 
-exec 9>"$program.lock"
 flock 9
 [ ! -x "$program" ] || exit 0
 git -C "$top" cat-file -e "$commit^{commit}" 2>/dev/null || { echo "skip: commit $commit is not in this checkout"; exit 77; }

@@ -1,13 +1,12 @@
 #!/bin/sh
-# A swarm of release 0.6.0 with a full server is upgraded under puts and gets, and loses no copy (I25).
+# A swarm of the previous release with a full server is upgraded under puts and gets, and loses no copy (I25).
 # shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2154
 . "$(dirname "$0")/isolated.sh"
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/unequal_lib.sh"
-
-new=$SHOAL
-SHOAL=$TOOLS/shoal-348af18c
-sh "$e2e/build_release.sh" 348af18c "$SHOAL" || exit
+. "$(dirname "$0")/upgrade_lib.sh"
+need_previous
+SHOAL=$old
 
 disk 1 1024
 disk 2 64
@@ -25,7 +24,7 @@ for node in 1 2 3; do
     stop_node $node
     start $node
 done
-wait_for 120 "the upgrade is finalized" is_final
+await_protocol "$newest_protocol" 1
 must_keep 1 "the full server keeps its replicas" '.members[1].replicas == 65'
 end_traffic
 kill_nodes 1

@@ -1,10 +1,12 @@
 #!/bin/sh
 # Three machines whose default routes lead to separate LANs, and which share only a VPN. They must not depend on their
-# founder, also if release 0.7.0 has formed the swarm. It needs root and network namespaces.
+# founder. It needs root and network namespaces.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/nat.sh
 . "$e2e/nat.sh"
+# shellcheck source=tests/e2e/upgrade_lib.sh
+. "$e2e/upgrade_lib.sh"
 
 at_end() {
     remove_namespaces
@@ -33,27 +35,12 @@ lists_in_vpn() { # COUNT
     [ "$(status_json 1 '[.members[] | select(.addr | startswith("10.78."))] | length')" = "$1" ]
 }
 
-survives_founder() {
-    wait_for 90 "three addresses in the VPN" lists_in_vpn 3
-    await_healthy 1 3
-    kill_nodes 1 2
-    start 2
-    grep -q ' at 10.78.0.2:' "$work/2.out" || fail "a restart forgets the address: $(cat "$work/2.out")"
-    wait_for 60 "a put without the founder" put 2 "$work/file" file >/dev/null
-    must_be_same 3 file "$work/file"
-    kill_nodes 2 3
-    rm -r "${work:?}"/[123]
-    ok "$1"
-}
-
 add_namespace hub 2>/dev/null || skip 'network namespaces need root'
 add_bridge hub || skip 'the kernel has no bridges'
 for n in 1 2 3; do
     add_machine "$n" || fail "no network"
 done
-new=$SHOAL
-old=$TOOLS/shoal-216dff9a
-[ -x "$old" ] || sh "$e2e/build_release.sh" 216dff9a "$old" || exit
+need_previous
 random_file "$work/file" 300000
 
 found 1 --arcs 4
@@ -68,19 +55,13 @@ ip -n "$net-3" link set vpn0 up
 join 2 1
 join 3 1
 ! grep 'behind NAT\|unreachable at its' "$work"/[123].log || fail "the join has not begun with the VPN"
-survives_founder "nodes join with a ticket alone"
-
-SHOAL=$old
-found 1 --arcs 4
-for n in 2 3; do
-    launch "$n" --join "$(shoal 1 invite)" --peer 10.78.0.1:7440
-done
-await 2 3
+wait_for 90 "three addresses in the VPN" lists_in_vpn 3
 await_healthy 1 3
-lists_in_vpn 0 || fail "the old release has found the VPN"
-SHOAL=$new
-for n in 3 2 1; do
-    stop_node "$n"
-    start "$n"
-done
-survives_founder "a swarm of 0.7.0 finds the VPN after its upgrade"
+ok "nodes join with a ticket alone"
+
+kill_nodes 1 2
+start 2
+grep -q ' at 10.78.0.2:' "$work/2.out" || fail "a restart forgets the address: $(cat "$work/2.out")"
+wait_for 60 "a put without the founder" put 2 "$work/file" file >/dev/null
+must_be_same 3 file "$work/file"
+ok "they do not depend on the founder"

@@ -1,4 +1,4 @@
-"""Gateways of several releases keep a bucket's policy and default encryption while their node comes and goes."""
+"""Gateways of two releases keep a bucket's policy and default encryption while their node comes and goes."""
 
 import collections
 import contextlib
@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness import LIMIT_S, SHOAL, Gateway, Swarm, wait_for
 
-PROGRAMS = {"0.4.0": os.environ["SHOAL_0_4_0"], "0.5.0": os.environ["SHOAL_0_5_0"], "this": SHOAL}
+PROGRAMS = {"previous": os.environ["SHOAL_PREVIOUS"], "this": SHOAL}
 ROUNDS = int(os.environ.get("ROUNDS", "2"))
 JOIN_S = 3
 PAUSE_S = 0.01
@@ -62,8 +62,6 @@ class Load:
         self.workers = [self.pool.submit(self.work, release) for release in PROGRAMS]
 
     def work(self, release):
-        if release == "0.4.0":  # It exits if it finds no socket at its start.
-            wait_for("the node has a socket", (self.swarm.data(2) / "shoal.sock").exists)
         gateway = start_gateway(self.swarm, release, self.swarm.data(2))
         while not self.stopping.wait(PAUSE_S):
             self.served[release] += try_rules(gateway)
@@ -172,15 +170,6 @@ def relay(ruled):
         server.shutdown()
 
 
-@pytest.mark.parametrize("release", ["0.4.0", "0.5.0"])
-def test_a_node_refuses_a_gateway_that_takes_it_for_an_old_one(ruled, relay, release):
-    gateway = start_gateway(ruled, release, ruled.data("relay"))
-    assert not try_rules(gateway)
-    assert b"restart the client" in gateway.raw("DELETE", "/ruled/any").body
-    relay.closes = False
-    assert try_rules(start_gateway(ruled, release, ruled.data("relay")))
-
-
 def test_a_gateway_waits_for_a_node_that_closes_connections(ruled, relay):
     with ThreadPoolExecutor(1) as pool:
         starting = pool.submit(start_gateway, ruled, "this", ruled.data("relay"))
@@ -194,34 +183,3 @@ def test_a_command_reports_a_node_that_is_still_joining(ruled):
         wait_for("the error", lambda: b"is not serving yet" in ruled.run("ls", node=2).stderr)
         assert ruled.run("ls", node=2).returncode == 5
     ruled.shoal("ls", node=2)
-
-
-def test_a_feed_gets_its_filter_after_an_upgrade():
-    def records_removals():
-        """The webhook never accepts the put, so the gateway does not trim the removal behind it."""
-        swarm.shoal("put", "-", "notified/a")
-        before = swarm.shoal("notifications", "ls", "--json")
-        swarm.shoal("rm", "notified/a")
-        return swarm.shoal("notifications", "ls", "--json") != before
-
-    swarm = Swarm(pathlib.Path(os.environ["WORK"]) / "upgraded")
-    swarm.program = PROGRAMS["0.5.0"]
-    with swarm, socket.socket() as closed_port:
-        swarm.program = SHOAL
-        closed_port.bind(("127.0.0.1", 0))
-        webhook = f"--webhook=down=http://127.0.0.1:{closed_port.getsockname()[1]}/"
-        gateway = swarm.start_gateway(webhook)
-        rules = {"QueueConfigurations": [{"QueueArn": "arn:shoal:sqs::down:webhook", "Events": ["s3:ObjectCreated:*"]}]}
-        gateway.client().create_bucket(Bucket="notified")
-        gateway.client().put_bucket_notification_configuration(Bucket="notified", NotificationConfiguration=rules)
-        assert records_removals()
-
-        def active_protocol():
-            return json.loads(swarm.shoal("upgrade", "--json"))["active"]
-
-        gateway.stop()
-        swarm.nodes[1].stop()
-        swarm.start(1)
-        wait_for("the upgrade", lambda: active_protocol() >= 13)
-        swarm.start_gateway(webhook)
-        wait_for("the filter", lambda: not records_removals())
