@@ -3,6 +3,7 @@
 # time. In June 2025 it stored files under object lock: for a day in the bucket "expired", and for 99 years in "locked".
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/../../e2e/lib.sh"
+e2e=$(realpath "$(dirname "$0")/../../e2e")
 . "$(dirname "$0")/../lib.sh"
 
 cat >"$work/earlier" <<END
