@@ -90,6 +90,7 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_CHECK_DIRECTORY] =
         "before you give up {nodes}, check that {it runs on its|they run on their} own data: on an "
         "empty or unmounted directory, a node may have founded another swarm",
+    [REMEDY_UPGRADE] = "upgrade {nodes} to the release of this node, and restart {it|them}; no data is lost",
 
     [REMEDY_RESCUE] = "if this persists, waiting will not help: {rescue}",
     [REMEDY_COMBINE_NOW] = COMBINE,

@@ -44,6 +44,7 @@ enum remedy_kind {
     REMEDY_START_OR_FIND_ORIGINAL,
     REMEDY_START_OR_RESCUE,
     REMEDY_CHECK_DIRECTORY,
+    REMEDY_UPGRADE,
 
     /* Lost data */
     REMEDY_RESCUE,

@@ -1,4 +1,4 @@
-/* The retention settings under which nodes thin old versions by age (FEATURE_THINNING). Clients warn by the same rule.
+/* The retention settings under which nodes thin old versions by age. Clients warn by the same rule.
  */
 #ifndef SHOAL_THINNING_H
 #define SHOAL_THINNING_H

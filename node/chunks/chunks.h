@@ -165,12 +165,11 @@ struct chunk_sizes {
     bool partial;     /* a replica did not respond */
     uint32_t pending; /* requests */
 };
-/* Adds at most CHUNKS_SIZES_MAX chunks. Returns false if no replica is reachable; `added` is then not called. Needs
- * FEATURE_COMPRESSION. */
+/* Adds at most CHUNKS_SIZES_MAX chunks. Returns false if no replica is reachable; `added` is then not called. */
 bool chunk_sizes_add(struct chunks *c, struct chunk_sizes *s, const struct chunk_ref *refs, uint32_t count);
 
 /* Checks that a majority of `config` holds full copies of at most COMMAND_CHUNKS_MAX chunks of one group. A reference
- * that needs them must have committed in that configuration. Needs FEATURE_CODED_CHUNKS. */
+ * that needs them must have committed in that configuration. */
 typedef void chunks_confirmed_cb(void *ctx, bool confirmed);
 void chunks_confirm_copies(struct chunks *c, const struct raft_config *config, const struct chunk_ref *refs,
                            uint32_t count, chunks_confirmed_cb *cb, void *ctx);

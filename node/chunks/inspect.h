@@ -24,8 +24,6 @@ struct requested_range {
 };
 /* Returns a range that this node has requested from another one, and not received yet. */
 struct requested_range chunks_requested_range(const struct chunks *c);
-/* Returns the number of requests for ranges that this node has received since its start. */
-uint64_t chunks_range_requests(const struct chunks *c);
 /* Returns the number of chunks that repair is fetching or storing. */
 uint32_t chunks_running_pulls(const struct chunks *c);
 

@@ -40,9 +40,8 @@ struct chunks {
     uint32_t client_reads; /* fetches and gets for which a client waits (yield.c) */
 
     /* serve_get.c */
-    bool compares_shard;     /* a peer doubted a local shard, and a fetch checks it */
-    struct digest compared;  /* the chunk of that shard */
-    uint64_t range_requests; /* received */
+    bool compares_shard;    /* a peer doubted a local shard, and a fetch checks it */
+    struct digest compared; /* the chunk of that shard */
     TAILQ_HEAD(, chunk_reply) deferred_gets;
     struct timer deferred_gets_timer;
 

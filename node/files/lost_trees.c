@@ -141,7 +141,7 @@ static void find_intact_partition(struct tree_check *check) {
     const struct query query = {.kind = QUERY_LOSSES, .u.losses.last_kind = LOSS_ACCEPTED};
     struct groups *g = check->files->params.groups;
     struct check_round *round = &check->round;
-    while (round->next < NAME_PARTITIONS && groups_has_feature(g, FEATURE_LOSSES)) {
+    while (round->next < NAME_PARTITIONS) {
         const unsigned partition = round->next++;
         if (round->reads[partition].has_responded) {
             groups_query(g, group_of(check, partition), &query, PARTITIONS_TIMEOUT_MS, losses_read_done, check);

@@ -279,7 +279,6 @@ static void recall_wide_lock(struct led_trees *led, const struct groups_response
     }
 }
 
-/* It does not check FEATURE_FS_LEASES, because an earlier leader may have learned of the upgrade first. */
 void fs_respond(struct fs *fs, const struct groups_response *response) {
     struct led_trees *led = led_get(fs, response->group);
     const struct query *query = response->query;

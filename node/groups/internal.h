@@ -262,7 +262,7 @@ struct replica {
         struct machine_time last; /* Time of the last command in the log, or in the state that the log follows. */
         uint64_t at_ms;           /* Local monotonic time at which that command arrived, or of the startup. */
         bool timed;               /* The arrival time is known; false after a startup. */
-        bool predates_jumps;      /* FEATURE_CLOCK_JUMPS was off at `at_ms`. */
+        bool predates_jumps;      /* The protocol was below STORED_CLOCK_JUMPS at `at_ms`. */
         uint32_t message_s;       /* Local monotonic time of the last Raft message. */
     } time;
     uint64_t precedents_after; /* An entry up to this index may have changed the rules of puts. */

@@ -77,7 +77,7 @@ enum name_removal {
     REMOVAL_KEEPS,     /* Keep the version for undo, as the bucket's settings allow. */
     REMOVAL_NOW,       /* Purge the version, and all old versions of the name. */
     REMOVAL_LOW_SPACE, /* Space is low: keep undo versions only if the bucket's settings request them. */
-    REMOVAL_MOVED      /* Keep only the older versions; release 0.1.0 sends this for a move. */
+    REMOVAL_MOVED      /* Keep only the older versions; release 0.1.0 logged this for a move. */
 };
 
 /* The commands, in the order of their numbers. Numbers are sent to peers and stored in logs, so add new commands at the
@@ -208,12 +208,12 @@ struct command {
             struct fence fence;
             bool as_object; /* See OBJECTS.md. */
             struct upload_completion completes;
-            bool needs_key; /* The bucket must have the key of the file's seal (FEATURE_KINDS). */
+            bool needs_key; /* The bucket must have the key of the file's seal. */
         } put;              /* With the name of an upload's record or part, it stores that row. */
         struct {
             struct name name;            /* The name of the upload's record. */
             bool aborts;                 /* If false, an open upload ends only if it is idle. */
-            struct upload_result result; /* It ends as completed (FEATURE_FS_COMPLETIONS). */
+            struct upload_result result; /* It ends as completed. */
         } upload;
         struct {
             struct name name;
@@ -230,7 +230,7 @@ struct command {
             bool as_object;
             struct version version; /* If nonzero, removes only this version or marker. */
             bool bypass_governance;
-            bool in_steps; /* REMOVAL_NOW may purge only a part, and request a repetition (FEATURE_LONG_PURGES). */
+            bool in_steps; /* REMOVAL_NOW may purge only a part, and request a repetition. */
         } rm;
         struct {
             struct name name;
@@ -247,8 +247,8 @@ struct command {
             struct name name; /* REF_ADD only: the name whose group knows whether the version is live. */
             uint32_t chunk_count;
             struct chunk_ref *chunks; /* Sizes are 0 except in REF_ADD. */
-            bool coded; /* REF_ADD, REF_CLASS: the references need no whole copies (FEATURE_CODED_CHUNKS). */
-        } refs;         /* REF_ADD, REF_DEL, REF_CONFIRM, REF_CLASS */
+            bool coded;               /* REF_ADD, REF_CLASS: the references need no whole copies. */
+        } refs;                       /* REF_ADD, REF_DEL, REF_CONFIRM, REF_CLASS */
         struct {
             struct digest digest;
             uint8_t k;
@@ -293,10 +293,10 @@ struct command {
         struct {
             struct name name; /* See fs_name_of. */
             struct fs_request request;
-            bool starts_history; /* FEATURE_FS_HISTORY */
-            bool has_records;    /* FEATURE_FS_RECORDS */
-            bool is_part;        /* of a cross-group transaction (FEATURE_FS_MOVES) */
-            bool saves_space;    /* A rollback takes small steps, and shares its rows (FEATURE_FS_SHARING). */
+            bool starts_history; /* false only in entries from before protocol 11 */
+            bool has_records;    /* false only in entries from before protocol 12 */
+            bool is_part;        /* of a cross-group transaction */
+            bool saves_space;    /* A rollback takes small steps, and shares its rows. */
         } fs;
         struct {
             enum leases_verdict verdict;
@@ -377,7 +377,7 @@ struct command {
         uint64_t void_ms;             /* PUTS_VOID: the wall time before which those references were added. */
         struct {
             uint32_t era;
-            uint64_t time_ms, kept_ms; /* As in struct loss_row. Without FEATURE_LOSSES both are 0. */
+            uint64_t time_ms, kept_ms; /* As in struct loss_row. Below STORED_LOSSES both are 0. */
         } heir;                        /* ARC_RESCUE */
         struct loss_row loss;
         struct bookmark bookmark; /* Only its slot and its serial. */
@@ -482,35 +482,35 @@ enum query_kind {
     QUERY_LEASES,        /* -> page_lease_next: all leases of the arc */
     QUERY_RENEW,         /* -> leases_decode: those of the given leases that exist. The leader also renews them. */
     QUERY_TXNS,          /* -> page_txn_next: intents and decisions */
-    QUERY_VERSION_TIMES, /* Like QUERY_OLD_VERSIONS, with each row's ended_ms (FEATURE_VERSION_TIMES). */
+    QUERY_VERSION_TIMES, /* Like QUERY_OLD_VERSIONS, with each row's ended_ms. */
     QUERY_CLIENT,  /* -> page_number_next: the revision of the last revocation; page_access_next: one record or none */
     QUERY_CLIENTS, /* Like QUERY_CLIENT, with a page of records in the order of their keys. */
-    QUERY_FENCES,  /* -> page_fence_next: the fences of the arc, in the order of their ids (FEATURE_BACKUP) */
-    QUERY_ERA,     /* -> page_number_next: the era of the arc (FEATURE_BACKUP) */
-    /* Like QUERY_NAME or QUERY_VERSION in the object view, which adds markers and ERR_NO_BUCKET (FEATURE_OBJECTS). */
+    QUERY_FENCES,  /* -> page_fence_next: the fences of the arc, in the order of their ids */
+    QUERY_ERA,     /* -> page_number_next: the era of the arc */
+    /* Like QUERY_NAME or QUERY_VERSION in the object view, which adds markers and ERR_NO_BUCKET. */
     QUERY_OBJECT,
-    QUERY_ENTRIES,         /* -> page_entry_next: a listing of one bucket partition (FEATURE_DELIMITERS) */
-    QUERY_PARTS,           /* -> page_entry_next: the parts of an open upload after name.part (FEATURE_UPLOADS) */
+    QUERY_ENTRIES,         /* -> page_entry_next: a listing of one bucket partition */
+    QUERY_PARTS,           /* -> page_entry_next: the parts of an open upload after name.part */
     QUERY_UPLOADS_EXPIRED, /* Like QUERY_EXPIRED, for uploads that need an UPLOAD_END. Only for a local replica. */
-    QUERY_MARK,            /* -> machine_mark_response: the mark of one chunk (FEATURE_CODED_CHUNKS) */
-    QUERY_MARKS,           /* -> machine_marks_response: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
-    QUERY_FEED,            /* -> page_feed_state, then page_feed_next (FEATURE_FEEDS) */
-    QUERY_FS,              /* -> struct fs_response; fails with ERR_LAYOUT or ERR_NO_BUCKET (FEATURE_FS) */
+    QUERY_MARK,            /* -> machine_mark_response: the mark of one chunk */
+    QUERY_MARKS,           /* -> machine_marks_response: the counts of the arc's marks */
+    QUERY_FEED,            /* -> page_feed_state, then page_feed_next */
+    QUERY_FS,              /* -> struct fs_response; fails with ERR_LAYOUT or ERR_NO_BUCKET */
     QUERY_FS_DUE,          /* Like QUERY_EXPIRED, for all trees of the arc. `over` means that FS_REAP has work. */
-    QUERY_CONTENTS,        /* Like QUERY_ENTRIES of files, with small contents (FEATURE_LISTED_CONTENTS). */
-    QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder (FEATURE_FS_LEASES) or a scope. */
-    QUERY_FS_POLL,         /* Like QUERY_RENEW; node/fs turns the response into that of FS_POLL (FEATURE_FS_LEASES). */
-    QUERY_CHANGED, /* Like QUERY_ERA; node/groups turns the response into a changed_page (FEATURE_CHANGED_NAMES). */
-    /* These four need FEATURE_SPACE_PAGES. The first three have the response of QUERY_SPACE, with a summary. */
+    QUERY_CONTENTS,        /* Like QUERY_ENTRIES of files, with small contents. */
+    QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder or a scope. */
+    QUERY_FS_POLL,         /* Like QUERY_RENEW; node/fs turns the response into that of FS_POLL. */
+    QUERY_CHANGED,         /* Like QUERY_ERA; node/groups turns the response into a changed_page. */
+    /* The next three have the response of QUERY_SPACE, with a summary. */
     QUERY_SPACE_PAGE,   /* Like QUERY_SPACE, with `options`. */
     QUERY_CHANGES_PAGE, /* Like QUERY_CHANGES, with `options`; node/spaces holds the response for their `wait_ms`. */
     QUERY_LEASE,        /* One lease and, unless `options.counts`, its keys; node/spaces adds the remaining time. */
     QUERY_SPACE_STATE,  /* -> page_space_next: one space, or none */
     /* Has no response. It fails if the name's bucket refuses `operation` or is a tree, and with ERR_EXISTS if the name
-     * has an SSE object (FEATURE_GUARDS). */
+     * has an SSE object. */
     QUERY_PUT_GUARD,
-    QUERY_LOSSES,   /* -> struct loss_page (FEATURE_LOSSES) */
-    QUERY_BOOKMARK, /* -> struct bookmark, without a scope (FEATURE_LOSSES) */
+    QUERY_LOSSES,   /* -> struct loss_page */
+    QUERY_BOOKMARK, /* -> struct bookmark, without a scope */
     QUERY_KINDS
 };
 
@@ -521,10 +521,10 @@ struct query {
      * BUCKET, ENTRIES, CONTENTS: the bucket. LIST, OLD_VERSIONS, VERSION_TIMES, CHANGED: the bucket and a prefix. */
     struct name name;
     unsigned partition; /* Where `name` is a bucket: the partition to read. */
-    bool skips_corrupt; /* Corrupt rows count as absent (FEATURE_SKIP_CORRUPT). */
-    bool plain_only; /* A read of a bucket's names fails with ERR_ENCRYPTED if it has a key id (FEATURE_ENCRYPTION). */
-    uint32_t limit;  /* Paged queries: the maximum number of rows; 0 means as many as fit. */
-    bool from_start; /* Pages of a whole arc or of the root group: ignore the place in `u` to start after. */
+    bool skips_corrupt; /* Corrupt rows count as absent. */
+    bool plain_only;    /* A read of a bucket's names fails with ERR_ENCRYPTED if it has a key id. */
+    uint32_t limit;     /* Paged queries: the maximum number of rows; 0 means as many as fit. */
+    bool from_start;    /* Pages of a whole arc or of the root group: ignore the place in `u` to start after. */
     /* REFS, PENDING, EXPIRED: read only the reference or the name at that place, instead of those after it. A version
      * of zeros selects the chunk's first reference. Only for a local replica. */
     bool is_single;
@@ -752,7 +752,7 @@ struct ticket_value {
     uint64_t lasts_ms;   /* Its lifetime, for display. */
     uint64_t expires_ms; /* The stamp at which it expires. */
     uint32_t uses;       /* Remaining uses. */
-    /* The remaining fields need FEATURE_REMOTE_CLIENTS, and are omitted while they are zero. */
+    /* The remaining fields are omitted while they are zero. */
     uint8_t creator[ACCESS_KEY_SIZE]; /* The remote client that requested it. */
     bool for_client;                  /* It admits remote clients with `grant`, instead of nodes. */
     struct access_grant grant;

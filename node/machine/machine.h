@@ -37,7 +37,7 @@ struct machine_arc {
 struct machine_place {
     uint64_t index, term;  /* Of the log entry. The index rises with every command. */
     uint64_t config_index; /* Index of the configuration in force at that entry. */
-    bool may_thin;         /* The leader that wrote the entry had FEATURE_THINNING. */
+    bool may_thin;         /* Entries from before protocol 12 thin no versions. */
 };
 
 enum machine_effect_kind {

@@ -16,7 +16,7 @@
 #define STAGE_HEAD_SIZE 5  /* group, table */
 #define STAGE_GROUP_SIZE 4
 /* A staged row with this flag in its table is a gap: it deletes the rows from its key up to the key in its value,
- * exclusive, or to the end of the arc if that is empty. Release 0.4.0 takes it for corrupt, and gets a new snapshot. */
+ * exclusive, or to the end of the arc if that is empty. */
 #define STAGE_GAP 0x80u
 
 /* ---- walking an arc ---- */

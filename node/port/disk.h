@@ -147,13 +147,13 @@ bool disk_takes_keys(const struct disk *d, uint64_t size);
  * follows the present size of the file system. An increase may not take full effect until the disk is opened again.
  */
 uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes);
-/* Lets DISK_CHUNKS grow beyond the file size limit, in a layout that needs FEATURE_CHUNK_FILES. */
+/* Lets DISK_CHUNKS grow beyond the file size limit (store format 4). */
 void disk_allow_chunk_files(struct disk *d);
-/* Lets it use many bounded files and an index, which needs FEATURE_CHUNK_INDEX. */
+/* Lets it use many bounded files and an index (format 6). */
 void disk_allow_chunk_index(struct disk *d);
-/* Lets that index hold a summary of each chunk, which needs FEATURE_CHUNK_SUMMARIES. */
+/* Lets that index hold a summary of each chunk (format 8). */
 void disk_allow_chunk_summaries(struct disk *d);
-/* Lets DISK_META keep names apart from their content, in a layout that needs FEATURE_HEADS. */
+/* Lets DISK_META keep names apart from their content (format 7). */
 void disk_allow_heads(struct disk *d);
 struct disk_space {
     uint64_t usable_bytes;      /* of chunks that still fit */

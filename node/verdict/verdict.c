@@ -418,6 +418,10 @@ static bool reason_blocked_sides(const struct swarm_seen *s, struct verdict_reas
     return (lacks_quorum(s) || verdict_side_ends(s)) && verdict_explain_sides(s, REMEDY_ABANDON_SIDE, out);
 }
 
+static bool reason_blocked_upgrade(const struct swarm_seen *s, struct verdict_reason *out) {
+    return lacks_quorum(s) && verdict_reason_upgrade(s, out);
+}
+
 static bool reason_sides(const struct swarm_seen *s, struct verdict_reason *out) {
     return verdict_explain_sides(s, REMEDY_RECLAIM_SIDE, out);
 }
@@ -849,6 +853,7 @@ static const struct verdict_row {
     {.name = "suspended", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_suspended, .is_exclusive = true},
     {.name = "removed", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_removed, .is_exclusive = true},
     {.name = "rollback", .state = VERDICT_UNAVAILABLE, .describe = reason_blocked_sides, .is_exclusive = true},
+    {.name = "upgrade", .state = VERDICT_UNAVAILABLE, .describe = reason_blocked_upgrade, .is_exclusive = true},
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .describe = reason_leaderless},
     {.name = "rollback", .state = VERDICT_DEGRADED, .describe = reason_sides, .is_exclusive = true},
     {.name = "rollback",
@@ -864,6 +869,7 @@ static const struct verdict_row {
     {.name = "chunks", .state = VERDICT_DEGRADED, .describe = reason_lost_chunks, .remedy = REMEDY_REPLACE_LOST},
     {.name = "stale", .state = VERDICT_DEGRADED, .describe = reason_stale},
     {.name = "unconfirmed", .state = VERDICT_DEGRADED, .describe = reason_unconfirmed},
+    {.name = "upgrade", .state = VERDICT_DEGRADED, .describe = verdict_reason_upgrade},
     {.name = "root", .state = VERDICT_DEGRADED, .describe = reason_root},
     {.name = "copies", .state = VERDICT_DEGRADED, .describe = reason_copies},
     {.name = "foreign", .state = VERDICT_DEGRADED, .describe = reason_foreign, .remedy = REMEDY_CHECK_DIRECTORY},

@@ -171,4 +171,7 @@ bool verdict_explain_stalled_out(const struct swarm_seen *s, struct verdict_reas
 /* Replaces the advice to wait, if a stalled member may have stopped the awaited work. */
 void verdict_correct_waiting(const struct swarm_seen *s, struct verdict_reason *out);
 
+/* verdict_upgrade.c. It returns whether it applies. */
+bool verdict_reason_upgrade(const struct swarm_seen *s, struct verdict_reason *out);
+
 #endif

@@ -7,7 +7,7 @@
  * client sends nothing until ACCESS has admitted it. The node repeats ACCESS when the member table changes, and sends
  * it with an error before it closes the connection. ACCESS belongs to no request.
  *
- * A client that does not know which member is at an address knocks with the zero key. Release 0.3.0 rejects that. */
+ * A client that does not know which member is at an address knocks with the zero key. */
 #ifndef SHOAL_ACCESS_H
 #define SHOAL_ACCESS_H
 

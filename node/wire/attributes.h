@@ -26,7 +26,7 @@ bool object_lock_allows(const struct object_lock *lock, const struct object_lock
 #define SYSTEM_MARKER 2u    /* a delete marker */
 #define SYSTEM_FLAGS (SYSTEM_VERSIONED | SYSTEM_MARKER)
 
-/* Needs FEATURE_OBJECTS. Encodings omit it while it is blank. */
+/* Encodings omit it while it is blank. */
 struct system_part {
     const uint8_t *summary; /* opaque; listings return it */
     size_t summary_size;
@@ -37,7 +37,7 @@ struct system_part {
     uint8_t flags;
     uint32_t revision; /* counts the changes in place; see also SYSTEM_RETURN_STEP */
 };
-/* A version that becomes current again gets the next multiple of this as its revision (FEATURE_RETURNS). */
+/* A version that becomes current again gets the next multiple of this as its revision. */
 #define SYSTEM_RETURN_STEP 65536u
 extern const struct schema system_schema;
 bool system_is_blank(const struct system_part *s);

@@ -22,7 +22,7 @@ enum compression { COMPRESSION_NONE, COMPRESSION_ZSTD };
 
 /*
  * How a bucket stores its chunks; all zeros are the defaults. It is separate from the settings, so that an older client
- * cannot reset it by changing them. Needs FEATURE_CODED_CHUNKS.
+ * cannot reset it by changing them.
  */
 struct storage_policy {
     uint64_t changed_ms;   /* since 1970; 0: never */
@@ -38,7 +38,7 @@ extern const struct schema storage_policy_schema;
 
 enum versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 
-/* Needs FEATURE_OBJECTS. Every partition of the bucket has a copy, and one transaction changes them all. */
+/* Every partition of the bucket has a copy, and one transaction changes them all. */
 struct bucket_record {
     uint64_t created_ms; /* since 1970; 0: the bucket has no record */
     char owner[BUCKET_OWNER_SIZE];
@@ -60,7 +60,7 @@ struct bucket_change {
     /* UPDATE sets the versioning unless that is OFF, and the default retention with `object_lock`. */
     struct bucket_record record;
     struct bucket_kind kind; /* of a new record; it is no part of `record`, which older clients decode */
-    bool sets_sse;           /* kind.sse also replaces that of an existing record (FEATURE_KINDS) */
+    bool sets_sse;           /* kind.sse also replaces that of an existing record */
 };
 extern const struct schema bucket_change_schema;
 

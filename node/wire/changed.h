@@ -1,4 +1,4 @@
-/* The names that have changed in a bucket since a reader's cursor (FEATURE_CHANGED_NAMES). A row only marks something
+/* The names that have changed in a bucket since a reader's cursor. A row only marks something
  * to list again, so the order and the repeats of rows mean nothing. node/groups/CHANGES.md has the design. */
 #ifndef SHOAL_CHANGED_H
 #define SHOAL_CHANGED_H

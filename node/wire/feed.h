@@ -1,4 +1,4 @@
-/* A feed records the changes of one bucket's files until a consumer has handled them (FEATURE_FEEDS). Each partition of
+/* A feed records the changes of one bucket's files until a consumer has handled them. Each partition of
  * the bucket has its own part of the feed. See node/machine/files/OBJECTS.md. */
 #ifndef SHOAL_FEED_H
 #define SHOAL_FEED_H
@@ -26,7 +26,7 @@ struct feed_request {
     uint64_t serial;     /* the version of the consumer's configuration; a lower one than before is refused */
     uint8_t partition;
     uint64_t sequence;
-    /* Only for a start (FEATURE_FEED_FILTERS): an encoded list of struct feed_rule, or nothing for all changes. It is
+    /* Only for a start: an encoded list of struct feed_rule, or nothing for all changes. It is
      * a later field of the request and the command, and so not in the schema. */
     struct space_bytes filter;
 };

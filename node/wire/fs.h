@@ -1,4 +1,4 @@
-/* The requests, responses and limits of a bucket with the layout `fs` (FEATURE_FS). One group holds the bucket's tree
+/* The requests, responses and limits of a bucket with the layout `fs`. One group holds the bucket's tree
  * of inodes, and decides each request alone. See node/machine/fs/README.md. */
 #ifndef SHOAL_WIRE_FS_H
 #define SHOAL_WIRE_FS_H
@@ -24,12 +24,12 @@
 #define FS_LEASE_MS 10000
 #define FS_ORPHAN_MS 60000 /* an inode stays for at least this long after its last link, and after each FS_KEEP */
 
-/* Read leases (FEATURE_FS_LEASES); see node/fs/LEASES.md. */
+/* Read leases; see node/fs/LEASES.md. */
 #define FS_TERM_MS 4000       /* a mount uses its leases for this long after it has sent a successful FS_POLL */
 #define FS_TERM_MARGIN_MS 100 /* the leader waits this much longer, because its clock may be faster */
 #define FS_POLL_MS 1000       /* a poll waits this long for a recall */
 #define FS_RECALLS_MAX 512    /* in one response */
-#define FS_CALLER_MAX 112     /* bytes of the name of its client that a node adds to a poll (FEATURE_FS_READERS) */
+#define FS_CALLER_MAX 112     /* bytes of the name of its client that a node adds to a poll */
 #define FS_ALL_INODES 0       /* in a recall */
 #define FS_PATH_LEASE (UINT64_C(1) << 63) /* in a recall; see fs_path_lease */
 
@@ -56,7 +56,7 @@ enum fs_op {
     FS_GETATTR, /* inode. FS_WITH_DATA -> data: patches of a small file or link; more: has others; number: has SSE */
     /* inode, name: the cursor; FS_WITH_XATTR_NAMES -> data, number: struct fs_entry; more, name: the next cursor.
      * With FS_WITH_SUBTREES, and further directories in to_name, whole directories fill the rest of `data`, depth
-     * first. Each begins with its own inode under an empty name. A leader of release 0.5.0 ignores both flags. */
+     * first. Each begins with its own inode under an empty name. */
     FS_READDIR,
     FS_BLOCK_ROW, /* inode, offset: a block's index -> data: struct fs_block, which is blank for a hole */
     FS_SEEK,      /* inode, offset, FS_TO_HOLE -> number: the offset */
@@ -66,7 +66,7 @@ enum fs_op {
     FS_USAGE,     /* -> data, unless FS_NO_COUNTS: struct fs_usage; number: the start of the history */
     FS_SNAPSHOTS, /* -> data, number: struct fs_snapshot */
     FS_PATH_READ, /* data: struct fs_path_request (fs_path.h). Only nodes send it. */
-    /* name: inodes -> data, number: struct fs_content of some of those that are plain files (FEATURE_FS_LEASES) */
+    /* name: inodes -> data, number: struct fs_content of some of those that are plain files */
     FS_CONTENTS,
     FS_QUERIES,
 
@@ -89,24 +89,24 @@ enum fs_op {
     FS_REAP,            /* FS_LOW_SPACE -> more: repeat; number: a rollback needs steps. Only nodes send it. */
     FS_PATH_CHANGE,     /* as FS_PATH_READ */
     FS_REGISTER,        /* holder. Only nodes send it. */
-    FS_RECLAIM,         /* offset: a lease; data: its locked inodes -> number: their lease now (FEATURE_FS_LEASES) */
-    FS_SET_ACL,         /* inode, name; data: fs_acl.h, or none to remove it; set: the caller's IDs (FEATURE_FS_ACLS) */
-    FS_INDEX,           /* after FS_UNINDEXED -> more: repeat. It needs only read access (FEATURE_FS_SCOPES). */
-    FS_ROLLBACK,        /* name: a snapshot -> more: continue with the next (FEATURE_FS_ROLLBACK) */
+    FS_RECLAIM,         /* offset: a lease; data: its locked inodes -> number: their lease now */
+    FS_SET_ACL,         /* inode, name; data: fs_acl.h, or none to remove it; set: the caller's IDs */
+    FS_INDEX,           /* after FS_UNINDEXED -> more: repeat. It needs only read access. */
+    FS_ROLLBACK,        /* name: a snapshot -> more: continue with the next */
     FS_ROLLBACK_STEP,   /* -> more: repeat; number: the corrupt rows that the last rollback has skipped */
-    FS_NARROW,          /* inode, lock: a wide one; data: the struct fs_lock that replace it (FEATURE_FS_LEASES) */
-    FS_READER_SESSION,  /* as FS_SESSION, for a lease with FS_READER_LEASE (FEATURE_FS_READERS, like the next two) */
+    FS_NARROW,          /* inode, lock: a wide one; data: the struct fs_lock that replace it */
+    FS_READER_SESSION,  /* as FS_SESSION, for a lease with FS_READER_LEASE */
     FS_READER_RECLAIM,  /* as FS_RECLAIM, for such a lease */
     FS_PREEMPT,         /* as FS_LOCK, but it ends the leases of the readers whose locks conflict */
     FS_CHANGES_END,
 
     /* A node serves these itself. */
     /* inode, offset: a block's index; to_offset and length, unless 0: a part of it -> data: its content, as patches;
-     * more: only that part. A node of release 0.4.0 returns the whole block. */
+     * more: only that part. */
     FS_READ = 96,
     FS_RENEW, /* lease */
     FS_STORE, /* inode, offset: a block's index, FS_WHOLE; data: patches -> data: struct fs_extent with a chunk */
-    /* lease: the holder, in a field that older nodes can decode; offset: the last token; FS_WAITS, FS_RETURNS
+    /* lease: the holder; offset: the last token; FS_WAITS, FS_RETURNS
      * -> data: the recalled inodes; number: a token that acknowledges them; more: no term has begun, so repeat */
     FS_POLL
 };
@@ -150,7 +150,7 @@ enum fs_flag {
     X(CORRUPT, EIO)       /* a row is corrupt on every replica; a part of the change may be applied */ \
     X(CHUNK_GONE, EIO)    /* a chunk was stored too long ago, and must be stored again */              \
     X(FOLD, EOPNOTSUPP)   /* some blocks need a new chunk from FS_STORE, without FS_WHOLE */           \
-    X(PLAIN_TEXT, EACCES) /* only by path, because a mount of release 0.4.0 cannot decode it */        \
+    X(PLAIN_TEXT, EACCES) /* only by path */                                                           \
     X(UNINDEXED, ESTALE)  /* only with a scope */
 
 enum fs_refusal {
@@ -161,7 +161,7 @@ enum fs_refusal {
         FS_REFUSAL_KINDS
 };
 
-/* An inode's ACLs are flags in `xattr_bytes`, because a mount of release 0.4.0 cannot decode another field. */
+/* An inode's ACLs are flags in `xattr_bytes`. */
 #define FS_ACCESS_ACL (1u << 30)
 #define FS_DEFAULT_ACL (1u << 31)
 #define FS_ACL_FLAGS (FS_ACCESS_ACL | FS_DEFAULT_ACL)
@@ -202,7 +202,7 @@ struct fs_set {
 /* Applies every part but the size. */
 void fs_set_apply(const struct fs_set *set, struct fs_inode *inode);
 
-/* A wide lock (FEATURE_FS_LEASES) covers ranges that only its mount knows. A conflict with it may be false, so such a
+/* A wide lock covers ranges that only its mount knows. A conflict with it may be false, so such a
  * request is retried until FS_NARROW has applied the mount's lock calls, in their order. */
 enum fs_lock_mode { FS_UNLOCKED, FS_SHARED, FS_EXCLUSIVE, FS_WIDE_SHARED, FS_WIDE_EXCLUSIVE };
 #define FS_NARROW_MAX 16 /* calls */
@@ -243,7 +243,7 @@ struct fs_request {
      * because a part cannot gain a field: each message adds it at its own end. */
     uint64_t holder;
     /* Unless empty, the path of the directory that confines the request, with a slash after each name. It is sent like
-     * `holder` (FEATURE_FS_SCOPES). */
+     * `holder`. */
     char scope[FS_SCOPE_MAX + 1];
 };
 extern const struct schema fs_request_schema;

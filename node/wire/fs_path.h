@@ -49,7 +49,7 @@ struct fs_path_request {
     struct space_bytes content;
     struct key_filter filter;
     uint32_t limit;
-    bool has_records; /* of a query: FEATURE_FS_RECORDS */
+    bool has_records; /* of a query: as in struct command */
 };
 extern const struct schema fs_path_request_schema;
 

@@ -1,4 +1,4 @@
-/* The record of what a swarm may have lost, and the bookmarks that reveal a rollback (FEATURE_LOSSES).
+/* The record of what a swarm may have lost, and the bookmarks that reveal a rollback.
  * node/recovery/LOSSES.md has the design. */
 #ifndef SHOAL_WIRE_LOSS_H
 #define SHOAL_WIRE_LOSS_H

@@ -43,7 +43,7 @@ bool name_is_upload(const struct name *n);
 struct name name_without_upload(const struct name *n);
 /* The size of the control character (C0, DEL or C1) with which the text begins, or 0. */
 size_t name_control_size(const char *text, size_t size);
-/* Spaces have none in their names, and files only with FEATURE_CONTROL_KEYS. */
+/* Spaces have none in their names, but files may. */
 bool name_has_controls(const struct name *n);
 /* Writes "bucket/key", or only "key" if the bucket is `default` and the key has no slash. Returns the length. */
 size_t name_text(const struct name *n, char out[NAME_TEXT_MAX + 1]);

@@ -1,4 +1,4 @@
-/* Offers let a client skip the chunks that the swarm has (FEATURE_OFFERS).
+/* Offers let a client skip the chunks that the swarm has.
  *
  * The client cuts the file as a node would, and sends an OFFER with the digest of each chunk. The body of a PUT with
  * `offered` is then a series of records, one for each chunk. DATA messages may split it anywhere.

@@ -32,7 +32,7 @@
 #define LEASE_NEW UINT64_MAX
 #define SEQUENTIAL_SUFFIX_SIZE 16 /* length of the suffix that SPACE_PUT_SEQUENTIAL appends to a key */
 
-/* A large transaction has higher limits, and may use SPACE_IF_UNCHANGED. It needs FEATURE_LARGE_TXNS, and is never a
+/* A large transaction has higher limits, and may use SPACE_IF_UNCHANGED. It is never a
  * part of a cross-group transaction. Older replicas apply the limits above, so those never change. */
 #define SPACE_LARGE_STEPS_MAX 512
 #define SPACE_LARGE_TXN_MAX (240 * 1024) /* bytes, with the ends of its ranges; it fits in an entry of the log */
@@ -147,7 +147,7 @@ int space_large_steps_decode(struct space_bytes encoded, struct space_step out[S
 
 /* ---- reads ---- */
 
-/* The options of a read that need FEATURE_SPACE_PAGES. */
+/* The options of a read. */
 struct space_options {
     uint32_t value_size_max; /* values are cut to this size; 0: they are whole */
     bool wide;               /* keys: the page may fill a message */
@@ -187,7 +187,7 @@ struct space_response {
      * changes. For a stale read: an upper bound for the age of the replica's state.
      */
     uint64_t age_ms;
-    bool has_summary; /* selects space_page_schema, which needs FEATURE_SPACE_PAGES */
+    bool has_summary; /* selects space_page_schema */
     struct space_summary {
         uint64_t latest, trimmed; /* `revision` and `trimmed` of the space's state */
         /* Keys: those that this page has counted. Changes: unless it is 0, the `position` of the next piece of a
@@ -222,7 +222,7 @@ struct space_set {
     struct space_text name;
     uint64_t bytes_max;
     bool removes; /* the space must be empty */
-    /* With FEATURE_SPACE_PAGES: a setting of 0 stays as it is, and the history is trimmed to the new limits. A removal
+    /* A setting of 0 stays as it is, and the history is trimmed to the new limits. A removal
      * trims the history in order, so the space is consistent if a write interrupts it. */
     bool trims;
     struct space_history history; /* only with `trims` */

@@ -8,7 +8,6 @@
 
 #define DISK_BYTES ((uint64_t)256 << 20)
 #define OUT_AFTER_MS 10000
-#define RECORDED_PROTOCOL 14 /* of release 0.8.0 */
 #define RECORDED_SEEDS 2
 
 static struct absence_run *run_new(const struct run_options *options, uint64_t seed, uint32_t protocol_cap,
@@ -71,7 +70,7 @@ void absences_play(const struct run_options *options, struct run_result *result)
 /* Adds the fatal losses of one run to `outcome`, and returns the number of disks that went out. */
 static uint32_t record_run(const struct run_options *options, uint64_t seed, bool is_never_out,
                            struct absence_outcome *outcome, struct run_result *result) {
-    struct absence_run *run = run_new(options, seed, RECORDED_PROTOCOL, result);
+    struct absence_run *run = run_new(options, seed, PROTOCOL_OLDEST, result);
     run->stage.swarm.is_never_out = is_never_out;
     run->stage.swarm.raft_checker->skips_steps = true;
     run_play(run);

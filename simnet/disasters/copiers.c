@@ -142,7 +142,7 @@ void copiers_release(struct copiers *c) {
 
 bool copiers_run(struct disaster *d) {
     const struct prng before = d->prng;
-    if (!d->lacks_record && copy_all(d)) {
+    if (copy_all(d)) {
         console_log(d, "the mirrors and the backup have run");
     }
     d->prng = before; /* It has only chosen hosts. */

@@ -21,9 +21,6 @@
 #define WRITERS_CHANCE (PRNG_MILLION / 2)
 #define SPARE_HOSTS 2
 #define OFFLINE_CHANCE (PRNG_MILLION / 6)
-#define OFFLINE_PROTOCOL 11
-#define UNRECORDED_PROTOCOL 12
-#define UNRECORDED_EVERY 2
 #define FIRST_FILES 30
 #define LAST_FILES 12
 #define OUT_AFTER_MS_MIN 20000
@@ -64,13 +61,6 @@ const char *disaster_of_seed(uint64_t seed) {
     return chosen;
 }
 
-static void cap_protocol(struct disaster *d, uint32_t protocol) {
-    d->lacks_record = true;
-    for (uint32_t host = 1; host <= d->stage.swarm.count; host++) {
-        swarm_node(&d->stage.swarm, host)->protocol_cap = protocol;
-    }
-}
-
 void disaster_create_hosts(struct disaster *d, struct swarm_options options) {
     options.seed = d->options->seed;
     options.capacity = options.capacity > 0 ? options.capacity : CAPACITY_BYTES;
@@ -88,11 +78,7 @@ static void create_hosts(struct disaster *d, const struct disaster_kind *kind) {
         .bits = 3, .replicas = 3, .out_after_ms = prng_range(&d->prng, OUT_AFTER_MS_MIN, OUT_AFTER_MS_MAX)};
     kind->shape(&d->prng, &options);
     disaster_create_hosts(d, options);
-    if (kind->loses_quorums && prng_chance(&d->prng, OFFLINE_CHANCE)) {
-        cap_protocol(d, OFFLINE_PROTOCOL);
-    } else if (kind->is_also_unrecorded && d->options->seed % UNRECORDED_EVERY == 1) {
-        cap_protocol(d, UNRECORDED_PROTOCOL);
-    }
+    d->rescues_offline = kind->loses_quorums && prng_chance(&d->prng, OFFLINE_CHANCE);
 }
 
 static bool prepare(struct disaster *d) {
@@ -195,9 +181,6 @@ static bool accept_loss(struct disaster *d) {
 bool disaster_conclude(struct disaster *d) {
     if (!copiers_run(d) || !console_wait(d, SWEPT_SECONDS)) {
         return false;
-    }
-    if (d->lacks_record) {
-        return inventory_check(d);
     }
     if (!copiers_check_progress(d) || !check_note(d) || !inventory_check(d) || !old_disks_hand_back(d, OLD_DISKS_MAX)) {
         return false;

@@ -64,12 +64,12 @@ struct disaster {
     uint32_t lost_count;
     uint64_t delivery_us; /* The operator has no new machines or disks before this time. */
     bool has_spares_at_hand;
-    bool has_ended_side; /* The operator has stopped the nodes of another history, and has their directories. */
-    bool has_forked;     /* The disks hold two histories, of which a rescue keeps one. */
-    bool has_lost_refs;  /* For good, and only the names on all disks together can restore them. */
-    bool has_consented;  /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
-    bool has_writers;    /* Clients put files while the operator works. */
-    bool lacks_record;   /* The protocol has no record of loss. */
+    bool has_ended_side;  /* The operator has stopped the nodes of another history, and has their directories. */
+    bool has_forked;      /* The disks hold two histories, of which a rescue keeps one. */
+    bool has_lost_refs;   /* For good, and only the names on all disks together can restore them. */
+    bool has_consented;   /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
+    bool has_writers;     /* Clients put files while the operator works. */
+    bool rescues_offline; /* The operator combines the directories, although the swarm could keep running. */
     bool has_accepted;
     struct old_disks old;
     struct copiers copiers;
@@ -88,8 +88,7 @@ struct disaster_kind {
     void (*shape)(struct prng *prng, struct swarm_options *out);
     bool (*strike)(struct disaster *d);
     bool is_drawn;                    /* Ordinary seeds draw it. Otherwise it runs only by its name. */
-    bool loses_quorums;               /* Some runs use protocol 11, which has only the offline rescue. */
-    bool is_also_unrecorded;          /* Some runs use protocol 12, in which no record of loss keeps chunks. */
+    bool loses_quorums;               /* Some runs use the offline rescue. */
     bool (*play)(struct disaster *d); /* Replaces all phases, for a kind without `strike`. */
 };
 const struct disaster_kind *disaster_kind_at(size_t index); /* NULL after the last one. */

@@ -201,7 +201,7 @@ static enum action_outcome abandon_nodes(struct disaster *d, uint32_t host) {
 }
 
 static enum action_outcome run_rescue(struct disaster *d, const struct remedy *remedy) {
-    if (remedy->in_place) {
+    if (remedy->in_place && !d->rescues_offline) {
         return abandon_nodes(d, console_host(d));
     }
     return combine_directories(d, remedy);

@@ -192,7 +192,7 @@ bool old_disks_hand_back(struct disaster *d, uint32_t count) {
     struct loss_reading record;
     bool present[INVENTORY_MAX];
     d->old.returned = MIN(d->old.returned + count, d->old.count);
-    if (d->old.returned == 0 || d->lacks_record) {
+    if (d->old.returned == 0) {
         return true;
     }
     console_log(d, "%" PRIu32 " of %" PRIu32 " old disks are back", d->old.returned, d->old.count);

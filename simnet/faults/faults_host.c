@@ -264,11 +264,10 @@ static void correction_step(struct plan_fault *f) {
     }
 }
 
-/* After a power cut, all hosts boot in 1970 or years ahead. A time server later corrects one after the other.
- * A swarm of mixed versions never boots ahead: before protocol 11, that expires histories and versions. */
+/* After a power cut, all hosts boot in 1970 or years ahead. A time server later corrects one after the other. */
 void begin_clock_boot(struct plan_fault *f) {
     struct plan *p = f->plan;
-    if (prng_chance(&f->prng, PRNG_MILLION / 3) || p->swarm->mixed) {
+    if (prng_chance(&f->prng, PRNG_MILLION / 3)) {
         f->clock_off_ms = FAULT_1970_OFF_MS;
         plan_describe(f, "in 1970");
     } else {

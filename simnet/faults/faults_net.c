@@ -231,15 +231,10 @@ void begin_forget(struct plan_fault *f) {
     f->until_us = 0;
 }
 
-/* Puts a host behind NAT and silently drops its connections. It does nothing in a swarm of mixed versions: before
- * FEATURE_RELAYS only one member may be behind NAT, and a host joining during the fault would become that member. */
+/* Puts a host behind NAT and silently drops its connections. */
 void begin_nat(struct plan_fault *f) {
     struct sim_host *h = plan_host(f->plan, f->host);
     uint32_t router = 1 + (uint32_t)prng_below(&f->prng, NAT_ROUTERS);
-    if (f->plan->swarm->mixed) {
-        plan_describe(f, "not in a swarm that is being upgraded");
-        return;
-    }
     sim_host_set_router(h, router);
     (void)sim_host_forget(h, PRNG_MILLION);
     plan_describe(f, "node %" PRIu32 " is behind router %" PRIu32, f->host, router);

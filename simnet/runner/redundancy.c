@@ -88,14 +88,9 @@ static bool can_replace(const struct redundancy_trial *r, uint32_t without) {
     return steady > r->voters && has_domains(r, without, DOMAIN_HOST) && has_domains(r, without, DOMAIN_ZONE);
 }
 
-/* Older protocols have no report of a lost chunk, or none from a replica that holds a shard of it. */
 static bool can_report_loss(struct swarm *w, uint32_t host, const struct digest *chunk) {
     const struct swarm_node *n = swarm_node(w, host);
-    if (!n->ready || !chunks_is_lost(node_chunks(n->node), chunk)) {
-        return false;
-    }
-    const enum feature needed = holdings_read(w, host, chunk).intact ? FEATURE_VERDICTS : FEATURE_LOST_CHUNKS;
-    return node_versions(n->node)->active >= feature_version(needed);
+    return n->ready && chunks_is_lost(node_chunks(n->node), chunk);
 }
 
 static bool is_known_as_lost(const struct lasting_fault *f, const struct digest *chunk) {
@@ -376,8 +371,5 @@ bool redundancy_check_drawn(struct stage *t, struct user_result *response) {
         return true;
     }
     fault.peer = stage_next(t, fault.host) != 0 ? stage_next(t, fault.host) : stage_next(t, 0);
-    if (node_versions(swarm_node(&t->swarm, fault.peer)->node)->active < feature_version(FEATURE_NEIGHBOURS)) {
-        fault.kind = LASTING_POWER_OFF; /* These versions do not poll the members in the background. */
-    }
     return redundancy_check(t, &fault, response);
 }

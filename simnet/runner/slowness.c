@@ -142,10 +142,6 @@ bool slowness_check_drawn(struct stage *t, struct user_result *response) {
     fault.crash = prng_chance(&prng, PRNG_MILLION / 2) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS;
     fault.crash_after_us = prng_below(&prng, PHASE_US / 2);
     fault.victim = redundancy_draw_victim(t, &prng);
-    /* Earlier protocols do not report the time of a sync. */
-    if (node_versions(swarm_node(&t->swarm, stage_next(t, 0))->node)->active < feature_version(FEATURE_SYNC_TIMES)) {
-        return true;
-    }
     if (!slowness_check(t, &fault)) {
         return false;
     }

@@ -346,7 +346,7 @@ bool stage_draw_policies(struct stage *t, bool last, struct user_result *respons
             return false;
         }
         const bool cannot_decode = response->status == ERR_NO_SPACE && t->swarm.low_on_disk;
-        if (response->status != 0 && !cannot_decode && (response->status != ERR_VERSION || !t->swarm.mixed)) {
+        if (response->status != 0 && !cannot_decode) {
             return stage_fail(t, "cannot set a storage policy: %s: %.80s", err_name(response->status),
                               response->message);
         }

@@ -355,9 +355,8 @@ static bool third_is_member(const void *ctx) {
 
 /* The node crashes after its admission, but before the response arrives. */
 void scenario_join_called_back_again(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){
-               .nodes = 3, .founders = 2, .bits = 1, .hidden = 3, .protocol_cap = feature_version(FEATURE_RELAYS) - 1});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .founders = 2, .bits = 1, .hidden = 3});
     fixture_join(d, 3, 1);
     script_require(s, fixture_run_until(d, SOON_MS, third_is_member, d), "the newcomer is a member");
     script_require(s, s->failed || !swarm_node(&d->stage.swarm, 3)->ready, "it has not received the response");

@@ -72,8 +72,7 @@ void scenario_coded_move(struct script *s) {
 /* Five and four voters both have k = 3, and three of the four are a majority. With placement by real space, the full
  * voter would be the one that leaves. */
 void scenario_coded_shrink(struct script *s) {
-    const struct fixture_options options = {
-        .nodes = 5, .replicas = 5, .protocol_cap = feature_version(FEATURE_REAL_SPACE) - 1, .unique = true};
+    const struct fixture_options options = {.nodes = 5, .replicas = 5, .unique = true};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     struct coded_file f = coded_put_shards(d, 5);
     uint32_t victim = placed_host(d, 4);
@@ -255,7 +254,7 @@ static void await_walk(struct sim_fixture *d) {
 /* Four voters have k = 3 and three have k = 2. One of the three cannot fetch its full copy. Protocol 11 has no batches,
  * which would wait for that voter before they decode anything. */
 void scenario_coded_new_leader(struct script *s) {
-    const struct fixture_options options = {.nodes = 4, .replicas = 4, .protocol_cap = 11, .unique = true};
+    const struct fixture_options options = {.nodes = 4, .replicas = 4, .unique = true};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     struct coded_file f = coded_put_shards(d, 4);
     const uint32_t victim = placed_host(d, 3);

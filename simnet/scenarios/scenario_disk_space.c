@@ -25,7 +25,6 @@
 #define NO_REPLICATION (48 * MIB)
 #define NO_LOGS (24 * MIB)
 #define NO_PURGES (16 * MIB)
-#define PROTOCOL_WITHOUT_LEVELS 10
 #define SOON_MS 10000
 #define FILES_MAX 60
 #define OVERFLOW_FILES 700
@@ -395,24 +394,6 @@ void scenario_small_follower(struct script *s) {
 
 void scenario_small_majority(struct script *s) {
     overflow_small_disks(s, 2);
-}
-
-/* The log is too short to be compacted for its length, so only the full disk can cause a snapshot. */
-void scenario_full_upgrading(struct script *s) {
-    const struct fixture_options options = {.nodes = 3, .bits = 2, .protocol_cap = PROTOCOL_WITHOUT_LEVELS};
-    struct sim_fixture *d = sim_fixture_new(s, &options);
-    script_expect(s, fixture_put(d, 1, "a", SMALL) == 0, "a put fails while there is free space");
-    fixture_run_for(d, SOON_MS);
-    const uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group), full = leader % 3 + 1;
-    d->stage.swarm.low_on_disk = true;
-    sim_disk_fill(fixture_host(d, full), 40 * MIB);
-    script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails although a majority has space");
-    script_expect(s, remove_one(d, leader, "a") == 0, "a removal fails although a majority has space");
-    const uint64_t removal = fixture_info(d, leader, group).commit;
-    fixture_run_for(d, 6 * SOON_MS);
-    script_expect(s, fixture_info(d, full, group).applied >= removal, "the removal does not reach the full follower");
-    fill_all(d, SIM_DISK_EMPTY);
-    fixture_end(d);
 }
 
 /* Likewise for a node that was out, and is too full to get its vote back. */

@@ -240,10 +240,9 @@ static bool has_published_host(const void *ctx) {
 static void upgrade_without_space(struct script *s) {
     const struct member_settings small = {.which = SETTING_ALLOWED, .allowed = MEMBER_ALLOWED_MIN};
     const struct member_settings all = {.which = SETTING_ALLOWED};
-    struct sim_fixture *d = sim_fixture_new(
-        s,
-        &(const struct fixture_options){
-            .nodes = 4, .bits = 4, .machines = 3, .unique = true, .protocol_cap = feature_version(FEATURE_HOSTS) - 1});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){
+                               .nodes = 4, .bits = 4, .machines = 3, .unique = true, .protocol_cap = PROTOCOL_BASE});
     const struct wanted any = {.sim_fixture = d};
     script_expect(s, fixture_set(d, 1, number_of(d, 3), &small) == 0, "a capacity cannot be changed");
     fixture_run_for(d, SOON_MS);

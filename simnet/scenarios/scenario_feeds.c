@@ -170,18 +170,3 @@ void scenario_feed(struct script *s) {
                   "an outdated consumer is served");
     fixture_end(d);
 }
-
-void scenario_feed_before_upgrade(struct script *s) {
-    struct consumer *c = consumer_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .protocol_cap = 9});
-    script_expect(s, feed(c, 1, FEED_START, 0) == ERR_VERSION && feed(c, 2, FEED_READ, 0) == ERR_VERSION,
-                  "a feed is accepted before protocol 10");
-    fixture_end(c->fixture);
-}
-
-void scenario_feed_filter_gate(struct script *s) {
-    struct consumer *c = consumer_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .protocol_cap = 12});
-    script_expect(s, feed(c, 1, FEED_START, 0) == 0, "a start without a filter is refused");
-    c->filters = true;
-    script_expect(s, feed(c, 1, FEED_START, 0) == ERR_VERSION, "a filter is accepted before protocol 13");
-    fixture_end(c->fixture);
-}

@@ -19,14 +19,6 @@
 
 static const struct fixture_options three = {.nodes = 3, .bits = 2};
 
-/* Relays and signed member tables give a second way out of some situations. Older swarms must manage without them. */
-static void on_two_protocols(struct script *s, void (*play)(struct script *s, uint32_t protocol_cap)) {
-    play(s, 0);
-    if (!s->failed) {
-        play(s, feature_version(FEATURE_RELAYS) - 1);
-    }
-}
-
 static void file_name(char out[USER_NAME_SIZE], uint32_t i) {
     snprintf(out, USER_NAME_SIZE, "file %" PRIu32, i);
 }
@@ -133,10 +125,9 @@ void scenario_old_log(struct script *s) {
  * Node 3 accepts no connections, so it must dial the others. Its old copy has a stale address for node 2, and does not
  * know the later members. It must not act on the report of node 1 alone.
  */
-static void old_copy_hidden(struct script *s, uint32_t protocol_cap) {
+void scenario_old_copy_hidden(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){
-               .nodes = 5, .founders = 3, .bits = 3, .replicas = 3, .hidden = 3, .protocol_cap = protocol_cap});
+        s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 3, .replicas = 3, .hidden = 3});
     struct sim_copy *copy = fixture_copy(d, 3);
     put_files(d, 1, 0, 5);
     fixture_crash(d, 3, SIM_CRASH_POWER);
@@ -152,10 +143,6 @@ static void old_copy_hidden(struct script *s, uint32_t protocol_cap) {
     fixture_start(d, 3);
     sim_copy_free(copy);
     fixture_end(d);
-}
-
-void scenario_old_copy_hidden(struct script *s) {
-    on_two_protocols(s, old_copy_hidden);
 }
 
 /* The member table lists an address for node 3, but a firewall blocks it by the time that the old copy starts. */
@@ -343,9 +330,8 @@ void scenario_old_copy_unreachable(struct script *s) {
  * An old copy also has an old member table. Some arcs are now led by members that it does not know and whose
  * connections it rejects, so it must not wait for their messages.
  */
-static void old_table(struct script *s, uint32_t protocol_cap) {
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 6, .founders = 3, .bits = 3, .protocol_cap = protocol_cap});
+void scenario_old_table(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 6, .founders = 3, .bits = 3});
     put_files(d, 1, 0, 5);
     fixture_run_for(d, 3000);
     struct sim_copy *copy = fixture_copy(d, 1);
@@ -362,10 +348,6 @@ static void old_table(struct script *s, uint32_t protocol_cap) {
     get_files(d, 1, FILES);
     sim_copy_free(copy);
     fixture_end(d);
-}
-
-void scenario_old_table(struct script *s) {
-    on_two_protocols(s, old_table);
 }
 
 /* ---- lost journal records ---------------------------------------------------------------------------------------- */
@@ -664,10 +646,9 @@ void scenario_clone_cut(struct script *s) {
 }
 
 /* Like clone-cut, but node 2 accepts no connections. It is the only node that can report the original to the clone. */
-static void clone_called_back(struct script *s, uint32_t protocol_cap) {
+void scenario_clone_called_back(struct script *s) {
     struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){
-                               .nodes = 4, .founders = 3, .bits = 2, .hidden = 2, .protocol_cap = protocol_cap});
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .founders = 3, .bits = 2, .hidden = 2});
     struct sim_copy *copy = start_clones(d);
     fixture_run_for(d, 10000);
     cut_halves(d, false);
@@ -676,10 +657,6 @@ static void clone_called_back(struct script *s, uint32_t protocol_cap) {
                   "both the clone and the original run, or neither does");
     sim_copy_free(copy);
     fixture_end(d);
-}
-
-void scenario_clone_called_back(struct script *s) {
-    on_two_protocols(s, clone_called_back);
 }
 
 /*
@@ -710,10 +687,10 @@ void scenario_clone_met(struct script *s) {
  * Node 2 was isolated with a clone of node 3 while the swarm changed. It now rejects the original, which is the only
  * node that can give it those changes.
  */
-static void refused_reports(struct script *s, uint32_t protocol_cap) {
+void scenario_refused_reports(struct script *s) {
     const uint32_t newcomer = CLONE_HOST + 1;
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = newcomer, .founders = 3, .bits = 4, .protocol_cap = protocol_cap});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = newcomer, .founders = 3, .bits = 4});
     put_files(d, 1, 0, 5);
     fixture_crash(d, 3, SIM_CRASH_PROCESS);
     struct sim_copy *copy = fixture_copy(d, 3);
@@ -738,10 +715,6 @@ static void refused_reports(struct script *s, uint32_t protocol_cap) {
     get_files(d, 2, 5);
     sim_copy_free(copy);
     fixture_end(d);
-}
-
-void scenario_refused_reports(struct script *s) {
-    on_two_protocols(s, refused_reports);
 }
 
 static uint64_t replica_of(struct sim_fixture *d, uint32_t node, uint32_t group) {

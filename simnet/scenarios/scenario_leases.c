@@ -48,8 +48,8 @@ void scenario_lease_flapping(struct script *s) {
 /* Only before protocol 11 does an arc take its downtime from the wall clocks. */
 static struct sim_fixture *counting_downtime(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){
-               .nodes = 3, .bits = SPACE_TEST_BITS, .protocol_cap = feature_version(FEATURE_CLOCK_JUMPS) - 1});
+        s,
+        &(const struct fixture_options){.nodes = 3, .bits = SPACE_TEST_BITS, .protocol_cap = STORED_CLOCK_JUMPS - 1});
     fixture_run_for(d, 15000);
     return d;
 }

@@ -299,10 +299,8 @@ static void strike_while_kept(struct sim_fixture *d, uint32_t victim, bool dies,
 }
 
 void scenario_forward_memory(struct script *s) {
-    const uint32_t first = feature_version(FEATURE_FORWARDING);
     expect_from_memory(s, (struct fixture_options){.nodes = 3}, 1);
-    expect_from_memory(s, (struct fixture_options){.nodes = 5, .protocol_cap = first}, 3);
-    expect_from_memory(s, (struct fixture_options){.nodes = 3, .protocol_cap = first - 1}, 0);
+    expect_from_memory(s, (struct fixture_options){.nodes = 5}, 3);
     expect_from_memory(s, (struct fixture_options){.nodes = 3, .witnesses = 1u << 3}, 0);
 
     struct sim_fixture *d = room_new(s, (struct fixture_options){.nodes = 3});

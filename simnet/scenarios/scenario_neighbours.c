@@ -500,23 +500,19 @@ void scenario_table_full(struct script *s) {
 
 /* The routes arrive before the table that entitles their leaders to announce them. */
 void scenario_routes_after_table(struct script *s) {
-    static const uint32_t protocols[] = {0, 9};
-    for (size_t i = 0; i < COUNT_OF(protocols); i++) {
-        struct sim_fixture *d =
-            sim_fixture_new(s, &(const struct fixture_options){.nodes = 7, .bits = 5, .protocol_cap = protocols[i]});
-        fixture_stop(d, 7);
-        for (uint32_t host = 1; host <= 2; host++) {
-            script_expect(s, fixture_member(d, 3, CLIENT_DRAIN, host, false) == 0, "a node cannot be drained");
-        }
-        fixture_run_for(d, PRUNED_MS);
-        fixture_start(d, 7);
-        fixture_wait_healthy(d);
-        fixture_run_for(d, REPORTED_MS);
-        for (uint32_t group = 0; node_of(d, 7) && group <= 1u << d->stage.swarm.bits; group++) {
-            const uint64_t config = fixture_info(d, fixture_leader(d, group), group).config.index;
-            script_expect(s, s->failed || groups_route(node_groups(node_of(d, 7)), group)->config == config,
-                          "node 7 does not know the voters of group %" PRIu32, group);
-        }
-        fixture_end(d);
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 7, .bits = 5});
+    fixture_stop(d, 7);
+    for (uint32_t host = 1; host <= 2; host++) {
+        script_expect(s, fixture_member(d, 3, CLIENT_DRAIN, host, false) == 0, "a node cannot be drained");
     }
+    fixture_run_for(d, PRUNED_MS);
+    fixture_start(d, 7);
+    fixture_wait_healthy(d);
+    fixture_run_for(d, REPORTED_MS);
+    for (uint32_t group = 0; node_of(d, 7) && group <= 1u << d->stage.swarm.bits; group++) {
+        const uint64_t config = fixture_info(d, fixture_leader(d, group), group).config.index;
+        script_expect(s, s->failed || groups_route(node_groups(node_of(d, 7)), group)->config == config,
+                      "node 7 does not know the voters of group %" PRIu32, group);
+    }
+    fixture_end(d);
 }

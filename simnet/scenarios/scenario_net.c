@@ -181,11 +181,8 @@ static bool is_missed_by_all(const void *ctx) {
     return true;
 }
 
-/* Even seeds run the rules that apply before FEATURE_NEIGHBOURS. */
 void scenario_distant(struct script *s) {
-    const uint32_t cap = s->seed % 2 == 0 ? feature_version(FEATURE_NEIGHBOURS) - 1 : 0;
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = DISTANT_NODES, .bits = 1, .protocol_cap = cap});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = DISTANT_NODES, .bits = 1});
     uint32_t wrong = 0;
     fixture_run_for(d, DISTANT_MS);
     uint32_t apart = count_apart(d, &wrong);

@@ -273,8 +273,7 @@ void scenario_clock_recovers(struct script *s) {
 }
 
 static void upgrade_after_idle_days(struct script *s, uint32_t nodes, bool restarts_again) {
-    const struct fixture_options options = {
-        .nodes = nodes, .bits = 1, .protocol_cap = feature_version(FEATURE_CLOCK_JUMPS) - 1};
+    const struct fixture_options options = {.nodes = nodes, .bits = 1, .protocol_cap = STORED_CLOCK_JUMPS - 1};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     lock_bucket_for_a_day(d);
     put(d, 1, 0, NULL);
@@ -289,9 +288,8 @@ static void upgrade_after_idle_days(struct script *s, uint32_t nodes, bool resta
         fixture_run_for(d, BOOT_MS);
     }
     fixture_run_for(d, BOOT_MS);
-    script_require(
-        s, s->failed || groups_has_feature(node_groups(swarm_node(&d->stage.swarm, 1)->node), FEATURE_CLOCK_JUMPS),
-        "the upgrade is finalized");
+    script_require(s, s->failed || node_versions(swarm_node(&d->stage.swarm, 1)->node)->active == PROTOCOL_NEWEST,
+                   "the upgrade is finalized");
     if (restarts_again) {
         boot_all(d, 2 * DAY_MS);
     }

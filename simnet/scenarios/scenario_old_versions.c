@@ -106,25 +106,10 @@ static const struct fixture_call *rewrite_often(struct sim_fixture *d, const cha
     return first;
 }
 
-static void upgrade(struct sim_fixture *d, uint32_t node) {
-    fixture_crash(d, node, SIM_CRASH_PROCESS);
-    swarm_node(&d->stage.swarm, node)->protocol_cap = 0;
-    fixture_start(d, node);
-    fixture_run_for(d, OVER_MS);
-}
-
 /* The final audit checks that exactly the kept versions have chunks. */
 void scenario_old_versions_thinned(struct script *s) {
-    struct fixture_options options = three;
-    options.protocol_cap = feature_version(FEATURE_THINNING) - 1;
-    struct sim_fixture *d = sim_fixture_new(s, &options);
+    struct sim_fixture *d = sim_fixture_new(s, &three);
     keep(d, BUCKET_VERSIONS_MAX, DAY_MS);
-    upgrade(d, 1);
-    upgrade(d, 2);
-    script_expect(s, fixture_restore(d, 1, rewrite_often(d, "a")) == ERR_NOT_FOUND,
-                  "versions are thinned before the upgrade is finalized");
-
-    upgrade(d, 3);
     script_expect(s, fixture_restore(d, 1, rewrite_often(d, "b")) == 0,
                   "a burst of writes has displaced the version before it");
     script_expect(s, fixture_get(d, 3, "b") == 0, "a restored version cannot be read");

@@ -215,9 +215,9 @@ void scenario_rebuild_order_audits(struct script *s) {
 }
 
 /* The first node that joins after a loss runs out of space. The second must get its arcs all the same. */
-static void check_overtaking(struct script *s, uint32_t protocol_cap) {
+void scenario_rebuild_overtakes(struct script *s) {
     const struct fixture_options options = {
-        .nodes = 5, .founders = 3, .bits = 3, .out_after_ms = OUT_MS, .protocol_cap = protocol_cap, .unique = true};
+        .nodes = 5, .founders = 3, .bits = 3, .out_after_ms = OUT_MS, .unique = true};
     const uint32_t lost = 3, cramped = 4, spacious = 5;
     struct sim_fixture *d = sim_fixture_new(s, &options);
     struct arrivals stalled = {d, cramped, {false}}, repairs = {d, spacious, {false}};
@@ -245,14 +245,6 @@ static void check_overtaking(struct script *s, uint32_t protocol_cap) {
     sim_disk_fill(fixture_host(d, cramped), SIM_DISK_EMPTY);
     script_expect(s, fixture_run_until(d, SOON_MS, all_arrived, &stalled), "the overtaken learner does not resume");
     fixture_end(d);
-}
-
-void scenario_rebuild_overtakes(struct script *s) {
-    check_overtaking(s, 0);
-}
-
-void scenario_rebuild_overtakes_older(struct script *s) {
-    check_overtaking(s, feature_version(FEATURE_REAL_SPACE) - 1);
 }
 
 static uint32_t count_votes(struct sim_fixture *d, uint32_t host) {

@@ -104,10 +104,8 @@ void scenario_rejoin_by_address(struct script *s) {
 
 /* A swarm on the previous protocol has no signatures, so the node needs an operator's consent. */
 static void rejoin_by_ticket(struct script *s, uint64_t behind_nat) {
-    const uint32_t version = feature_version(FEATURE_TABLE_PROOFS) - 1;
     struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){
-               .nodes = 5, .founders = 3, .bits = 2, .protocol_cap = version, .behind_nat = behind_nat});
+        s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 2, .behind_nat = behind_nat});
     uint64_t replica = stop_absent(d);
     replace_pair(d, 1, 4);
     fixture_start(d, ABSENT);
@@ -158,9 +156,8 @@ static void stop_in_turn(struct script *s) {
     fixture_end(d);
 }
 
-static struct sim_fixture *stop_together(struct script *s, uint32_t protocol_cap) {
-    const struct fixture_options options = {
-        .nodes = 5, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS, .protocol_cap = protocol_cap};
+static struct sim_fixture *stop_together(struct script *s) {
+    const struct fixture_options options = {.nodes = 5, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     script_require(s, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
     fixture_crash(d, 5, SIM_CRASH_POWER);
@@ -172,7 +169,7 @@ static struct sim_fixture *stop_together(struct script *s, uint32_t protocol_cap
 
 /* If the groups have dropped both replicas, each still lists the other, so one of the two must be removed. */
 static void remove_one_of_two(struct script *s) {
-    struct sim_fixture *d = stop_together(s, feature_version(FEATURE_ABSENCES) - 1);
+    struct sim_fixture *d = stop_together(s);
     fixture_run_for(d, REJOIN_MS);
 
     fixture_crash(d, 5, SIM_CRASH_PROCESS);
@@ -187,7 +184,7 @@ static void remove_one_of_two(struct script *s) {
 
 void scenario_rejoin_sole_voter(struct script *s) {
     stop_in_turn(s);
-    fixture_end(stop_together(s, 0));
+    fixture_end(stop_together(s));
     remove_one_of_two(s);
 }
 

@@ -529,47 +529,6 @@ void scenario_relay_slow_receiver(struct script *s) {
     fixture_end(d);
 }
 
-static void expect_refused(struct sim_fixture *d, uint32_t host, const char *complaint) {
-    node_of(d, host)->excused = true;
-    fixture_start(d, host);
-    script_expect(d->script, !fixture_ready(d, host, 2 * SOON_MS) && !sim_host_up(fixture_host(d, host)), "%s",
-                  complaint);
-}
-
-static bool relays_are_active(const void *node) {
-    return node_versions(node)->active >= feature_version(FEATURE_RELAYS);
-}
-
-void scenario_relay_before_upgrade(struct script *s) {
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4,
-                                                           .founders = 3,
-                                                           .bits = 1,
-                                                           .behind_nat = HOST(3) | HOST(4),
-                                                           .protocol_cap = feature_version(FEATURE_RELAYS) - 1});
-    expect_transfer(d, 3, 1, "with one node behind NAT");
-    fixture_invite(d, 4, 1, 0);
-    expect_refused(d, 4, "a second node behind NAT joins before the upgrade");
-    fixture_crash(d, 2, SIM_CRASH_PROCESS);
-    node_of(d, 2)->advertise = MEMBER_ADDR_NONE;
-    expect_refused(d, 2, "a second node restarts behind NAT before the upgrade");
-    node_of(d, 2)->advertise = NULL;
-    for (uint32_t host = 1; host <= 4; host++) {
-        fixture_crash(d, host, SIM_CRASH_PROCESS);
-        node_of(d, host)->protocol_cap = 0;
-    }
-    for (uint32_t host = 1; host <= 3; host++) {
-        fixture_start(d, host);
-    }
-    script_expect(
-        s, fixture_ready(d, 1, SOON_MS) && fixture_run_until(d, 3 * SOON_MS, relays_are_active, node_of(d, 1)->node),
-        "the swarm is not upgraded");
-    fixture_start(d, 4);
-    script_expect(s, fixture_ready(d, 4, 2 * SOON_MS), "a second node behind NAT cannot join after the upgrade");
-    expect_path(d, 3, 4, PATH_RELAYED, SOON_MS);
-    fixture_end(d);
-}
-
 /* The member table keeps the node's address, and its only possible peer keeps dialling that. */
 void scenario_nat_port_closed(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(

@@ -341,16 +341,3 @@ void scenario_role_keeps_copies(struct script *s) {
     put_files(d, "file");
     fixture_end(d);
 }
-
-void scenario_role_gate(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 3, .founders = 2, .part_time = HOST(3), .protocol_cap = 10});
-    script_expect(s, set_role(d, 2, MEMBER_PART_TIME) != 0, "a role is set");
-    struct swarm_node *joiner = swarm_node(&d->stage.swarm, 3);
-    joiner->protocol_cap = 0;
-    joiner->excused = joiner->newcomer = true;
-    fixture_join(d, 3, 1);
-    fixture_run_for(d, SOON_MS);
-    script_expect(s, joiner->exit_status == ERR_PROTOCOL, "a node joins with a role");
-    fixture_abandon(d);
-}

@@ -174,17 +174,10 @@ static void expect_two_round_trips(struct sim_fixture *d) {
     }
 }
 
-/* A node that has not learned of the upgrade yet must make the checks without a guard. */
 void scenario_guarded_put(struct script *s) {
-    struct fixture_options options = {.nodes = 3, .bits = 2};
-    struct sim_fixture *d = sim_fixture_new(s, &options);
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2});
     expect_refusals(d);
     expect_two_round_trips(d);
-    fixture_abandon(d);
-
-    options.protocol_cap = feature_version(FEATURE_GUARDS) - 1;
-    d = sim_fixture_new(s, &options);
-    expect_refusals(d);
     fixture_abandon(d);
 }
 

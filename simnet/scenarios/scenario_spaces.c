@@ -166,39 +166,6 @@ void scenario_space_raised(struct script *s) {
     fixture_end(d);
 }
 
-void scenario_space_old_protocol(struct script *s) {
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .bits = SPACE_TEST_BITS, .protocol_cap = 10});
-    const struct space_text name = space_test_text(SPACE);
-    const struct space_keys all = {.span = SPACE_PREFIX};
-    const uint64_t revision = space_put_wait(d, 1, SPACE, "a", "1");
-    const struct client_message refused[] = {
-        {.kind = CLIENT_KEYS, .u.space = {.name = name, .keys = all, .options.counts = true}},
-        {.kind = CLIENT_SPACE_CHANGES, .u.space = {.name = name, .keys = all}},
-        {.kind = CLIENT_LEASE, .u.space.name = name},
-        {.kind = CLIENT_SPACE_STAT, .u.space.name = name},
-        {.kind = CLIENT_SPACE_RAISE, .u.space.name = name},
-        {.kind = CLIENT_SPACE_SET, .u.space = {.name = name, .trims = true}},
-        {.kind = CLIENT_SPACE_COMPACT, .u.space = {.name = name, .revision = revision}}};
-    for (size_t i = 0; i < COUNT_OF(refused); i++) {
-        script_expect(s, space_exchange_status(space_send_message(d, 1, &refused[i])) == ERR_VERSION,
-                      "%s is not refused", client_kind_name(refused[i].kind));
-    }
-
-    const struct space_exchange *watches[4];
-    for (uint32_t node = 1; node <= 4; node++) {
-        watches[node - 1] = space_send_watch(d, node, SPACE, "", revision);
-    }
-    fixture_run_for(d, 1000);
-    (void)space_put_wait(d, 1, SPACE, "a", "2");
-    fixture_run_for(d, 1000);
-    for (uint32_t node = 1; node <= 4; node++) {
-        script_expect(s, strcmp(watches[node - 1]->text, "a=2 ") == 0, "a watch misses a change for a second");
-    }
-    space_remove_wait(d, 1, SPACE);
-    fixture_end(d);
-}
-
 /* Returns the last revision. */
 static uint64_t fill_large(struct sim_fixture *d, uint32_t node) {
     char(*keys)[32] = fixture_alloc(d, SPACE_LARGE_STEPS_MAX * sizeof(*keys));
@@ -296,21 +263,6 @@ void scenario_space_large_full(struct script *s) {
     const struct space_exchange *q = space_send_large(d, leader, SPACE, steps, 2);
     script_expect(s, space_exchange_status(q) == 0 && q->response.changes == SPACE_LARGE_STEPS_MAX,
                   "a small removal fails on full disks: %s", q->text);
-    fixture_end(d);
-}
-
-void scenario_space_large_gated(struct script *s) {
-    const struct fixture_options options = {.nodes = 3, .protocol_cap = feature_version(FEATURE_LARGE_TXNS) - 1};
-    struct sim_fixture *d = sim_fixture_new(s, &options);
-    const struct space_step put = step_put("a", "2", 0);
-    const struct client_message piece = {
-        .kind = CLIENT_SPACE_CHANGES,
-        .u.space = {.name = space_test_text(SPACE), .keys.span = SPACE_PREFIX, .position = 1}};
-    (void)space_put_wait(d, 1, SPACE, "a", "1");
-    script_expect(s, space_exchange_status(space_send_large(d, 1, SPACE, &put, 1)) == ERR_VERSION,
-                  "a large transaction is not refused");
-    script_expect(s, space_exchange_status(space_send_message(d, 1, &piece)) == ERR_VERSION, "a piece is not refused");
-    space_exchange_expect_text(space_send_keys(d, 1, SPACE, 0), "a=1 ");
     fixture_end(d);
 }
 
@@ -479,6 +431,6 @@ void scenario_lock_fenced(struct script *s) {
 
 /* Only before protocol 11 do the 40 days of downtime advance an arc's own time. */
 void scenario_lock_fence_aged(struct script *s) {
-    const struct fixture_options options = {.nodes = 1, .protocol_cap = feature_version(FEATURE_CLOCK_JUMPS) - 1};
+    const struct fixture_options options = {.nodes = 1, .protocol_cap = STORED_CLOCK_JUMPS - 1};
     check_fence(sim_fixture_new(s, &options));
 }

@@ -19,7 +19,6 @@
 #define FAST_ETHERNET 12500
 #define FORGET_MS 35000 /* The plans, admissions and first suspensions end within this time. */
 #define RESPONSE_MS 60000
-#define OLD_PROTOCOL 12
 #define READERS_MAX 3
 
 enum long_bucket { LONG_COPIES, LONG_CODED, LONG_COMPRESSED, LONG_TREE, LONG_BUCKETS };
@@ -133,11 +132,6 @@ void scenario_stripes_local(struct script *s) {
     expect_at_peers(d, 2, "with a slow link"); /* one measurement each */
     set_links(d, 1, APART_US, TEN_GIGABIT);
     expect_at_peers(d, 0, "at another site");
-    end_swarm(d);
-
-    d = swarm_with_file(s, (struct fixture_options){.nodes = 3, .protocol_cap = OLD_PROTOCOL}, LONG_COPIES);
-    expect_at_peers(d, 0, "before the upgrade");
-    script_expect(s, preloaded(d, 1) >= CHUNKS / 2, "the local disk does not read ahead");
     end_swarm(d);
 }
 
@@ -253,7 +247,6 @@ void scenario_stripes_drawn(struct script *s) {
     options.replicas = options.nodes == 5 ? 5 : 3;
     options.stripe_chunks = (uint32_t)prng_range(&prng, 1, 4);
     options.list_chunks = (uint32_t)prng_range(&prng, CHUNKS / 2, 2 * CHUNKS);
-    options.protocol_cap = prng_below(&prng, 5) == 0 ? OLD_PROTOCOL : 0;
     options.lmdb = prng_below(&prng, 4) == 0;
     struct sim_fixture *d = swarm_with_file(s, options, (enum long_bucket)prng_below(&prng, LONG_BUCKETS));
     for (int round = 0; round < 3; round++) {

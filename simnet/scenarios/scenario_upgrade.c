@@ -1,17 +1,18 @@
-/*
- * Scenarios about rolling upgrades. Throughout, programs.c checks that no version is active too early, and the
- * invariant checker verifies that no log holds a command that an old member could not apply.
- */
+/* Scenarios about upgrades. Throughout, programs.c checks that no version is active too early. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define READY_MS 30000
 #define FINALIZED_MS 40000  /* Several times the delay of an automatic finalization. */
 #define CLOCK_SKEW_MS 60000 /* More than the clocks of two healthy nodes differ. */
 #define UNCAPPED 0
+#define FILE_BYTES 100000
+#define FIRST_START_MS_MAX 700 /* A first start upgrades the swarm within about a second. */
+#define MEETING_MS 15000
 
 static struct swarm_node *node_of(struct sim_fixture *d, uint32_t host) {
     return swarm_node(&d->stage.swarm, host);
@@ -19,7 +20,7 @@ static struct swarm_node *node_of(struct sim_fixture *d, uint32_t host) {
 
 static struct sim_fixture *old_swarm(struct script *s, uint32_t hosts) {
     return sim_fixture_new(
-        s, &(struct fixture_options){.nodes = hosts, .founders = 3, .bits = 2, .protocol_cap = PROTOCOL_BASE});
+        s, &(struct fixture_options){.nodes = hosts, .founders = 3, .bits = 2, .protocol_cap = PROTOCOL_OLDEST});
 }
 
 static void start_program(struct sim_fixture *d, uint32_t host, uint32_t cap) {
@@ -66,7 +67,7 @@ static bool any_upgraded(const void *swarm) {
 static bool any_finalizing(const void *swarm) {
     const struct swarm *w = swarm;
     for (uint32_t i = 0; i < w->count; i++) {
-        if (w->nodes[i].protocol_required > PROTOCOL_BASE) {
+        if (w->nodes[i].protocol_required > PROTOCOL_OLDEST) {
             return true;
         }
     }
@@ -96,14 +97,14 @@ void scenario_rolling_upgrade(struct script *s) {
     install(d, 3, UNCAPPED);
     script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm),
                   "a held upgrade is finalized");
-    install(d, 2, PROTOCOL_BASE);
+    install(d, 2, PROTOCOL_OLDEST);
     fixture_run_for(d, 5000);
     install(d, 2, UNCAPPED);
     fixture_run_for(d, 5000);
     expect_request(d, 3, CLIENT_UPGRADE_FINALIZE, 0, "");
     script_expect(s, s->failed || all_upgraded(&d->stage.swarm), "finalize returns before the swarm is upgraded");
     fixture_crash(d, 2, SIM_CRASH_POWER);
-    start_program(d, 2, PROTOCOL_BASE);
+    start_program(d, 2, PROTOCOL_OLDEST);
     expect_refused(d, 2, "the old program starts on an upgraded directory");
     start_program(d, 2, UNCAPPED);
     fixture_end(d);
@@ -117,8 +118,8 @@ void scenario_upgrade_race(struct script *s) {
     }
     script_expect(s, fixture_run_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm),
                   "finalization does not begin");
-    uint32_t late = node_of(d, 1)->protocol_required == PROTOCOL_BASE ? 1 : 2;
-    install(d, late, PROTOCOL_BASE);
+    uint32_t late = node_of(d, 1)->protocol_required == PROTOCOL_OLDEST ? 1 : 2;
+    install(d, late, PROTOCOL_OLDEST);
     script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "an old member is ignored");
     expect_request(d, 3, CLIENT_UPGRADE_HOLD, ERR_PRECONDITION, "too late");
     install(d, late, UNCAPPED);
@@ -131,7 +132,7 @@ void scenario_upgrade_stale_resume(struct script *s) {
     install(d, 1, UNCAPPED);
     expect_request(d, 1, CLIENT_UPGRADE_HOLD, 0, "");
     expect_request(d, 1, CLIENT_UPGRADE_RESUME, 0, "");
-    install(d, 1, PROTOCOL_BASE);
+    install(d, 1, PROTOCOL_OLDEST);
     install(d, 2, UNCAPPED);
     fixture_run_for(d, CLOCK_SKEW_MS);
     expect_request(d, 2, CLIENT_UPGRADE_HOLD, 0, "");
@@ -150,7 +151,7 @@ void scenario_upgrade_joiners(struct script *s) {
     start_program(d, 4, UNCAPPED);
     script_expect(s, fixture_ready(d, 4, READY_MS), "a new program cannot join an old swarm");
     fixture_invite(d, 5, 4, 0);
-    start_program(d, 5, PROTOCOL_BASE);
+    start_program(d, 5, PROTOCOL_OLDEST);
     script_expect(s, fixture_ready(d, 5, READY_MS), "an old program cannot join before finalization");
     fixture_invite(d, 6, 4, 0);
     start_program(d, 6, UNCAPPED);
@@ -160,7 +161,7 @@ void scenario_upgrade_joiners(struct script *s) {
     }
     expect_upgraded(d);
     fixture_invite(d, 7, 2, 0);
-    start_program(d, 7, PROTOCOL_BASE);
+    start_program(d, 7, PROTOCOL_OLDEST);
     expect_refused(d, 7, "an old program joins an upgraded swarm");
     start_program(d, 7, UNCAPPED);
     script_expect(s, fixture_ready(d, 7, READY_MS), "the refusal has used up the ticket");
@@ -187,11 +188,104 @@ void scenario_upgrade_restored(struct script *s) {
     fixture_roll_back(d, 3, backup, SIM_ENVS_ALL);
     fixture_readdress(d, 3, 9);
     fixture_run_for(d, 5000);
-    start_program(d, 3, PROTOCOL_BASE);
+    start_program(d, 3, PROTOCOL_OLDEST);
     script_expect(s, !fixture_run_until(d, FINALIZED_MS, third_is_reachable, &d->stage.swarm),
                   "an upgraded swarm accepts the handshake of an old program");
     install(d, 3, UNCAPPED);
     expect_upgraded(d);
     sim_copy_free(backup);
+    fixture_end(d);
+}
+
+/* ---- swarms below PROTOCOL_OLDEST ---- */
+
+static struct sim_fixture *earlier_swarm(struct script *s, uint32_t hosts, uint32_t protocol) {
+    return sim_fixture_new(s, &(struct fixture_options){.nodes = hosts, .bits = 2, .protocol_cap = protocol});
+}
+
+static bool is_reported_as_outdated(struct sim_fixture *d, uint32_t at, uint32_t host) {
+    return fixture_fact_at(d, at, FACT_OUTDATED, node_of(d, host)->number).kind == FACT_OUTDATED;
+}
+
+/* All nodes die under load. One stays off, and each of the others dies once more during its first start. */
+void scenario_upgrade_old_swarm(struct script *s) {
+    struct prng prng;
+    prng_init(&prng, s->seed, PRNG_SCENARIO, 0);
+    const uint32_t hosts = (uint32_t)prng_range(&prng, 3, 5);
+    const uint32_t protocol = (uint32_t)prng_range(&prng, PROTOCOL_BASE, PROTOCOL_OLDEST - 1);
+    struct sim_fixture *d = earlier_swarm(s, hosts, protocol);
+    script_expect(s, fixture_put(d, 1, "before", FILE_BYTES) == 0, "a put fails in the old swarm");
+    fixture_start_workload(d);
+    fixture_run_for(d, prng_range(&prng, 1000, 3000));
+    for (uint32_t host = 1; host <= hosts; host++) {
+        fixture_crash(d, host, SIM_CRASH_POWER);
+    }
+
+    for (uint32_t host = 2; host <= hosts; host++) {
+        start_program(d, host, UNCAPPED);
+    }
+    for (uint32_t host = 2; host <= hosts; host++) {
+        fixture_run_for(d, prng_below(&prng, FIRST_START_MS_MAX));
+        fixture_crash(d, host, SIM_CRASH_POWER);
+        fixture_start(d, host);
+    }
+    for (uint32_t host = 2; host <= hosts; host++) {
+        script_expect(s, fixture_ready(d, host, READY_MS), "node %" PRIu32 " does not start", host);
+    }
+    expect_upgraded(d);
+    script_expect(s, fixture_get(d, 2, "before") == 0, "an old file cannot be read");
+    script_expect(s, fixture_put(d, 2, "after", FILE_BYTES) == 0, "a put fails after the upgrade");
+
+    start_program(d, 1, protocol);
+    fixture_run_for(d, MEETING_MS);
+    script_expect(s, is_reported_as_outdated(d, 2, 1), "the status does not name the node with the old program");
+    install(d, 1, UNCAPPED);
+    expect_upgraded(d);
+    script_expect(s, fixture_get(d, 1, "after") == 0, "the returned node cannot read a new file");
+    script_expect(s, !is_reported_as_outdated(d, 2, 1), "the status names an upgraded node");
+    fixture_end(d);
+}
+
+/* Node 2 works with both others, and would pass the entries of node 1 on to node 3. */
+void scenario_upgrade_skipped(struct script *s) {
+    struct sim_fixture *d = earlier_swarm(s, 3, PROTOCOL_OLDEST - 1);
+    fixture_start_workload(d);
+    install(d, 2, PROTOCOL_OLDEST);
+    fixture_crash(d, 1, SIM_CRASH_PROCESS);
+    start_program(d, 1, UNCAPPED);
+    script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "a minority upgrades a swarm");
+    script_expect(s, node_of(d, 1)->protocol_required == PROTOCOL_NEWEST, "an old program may use the directory again");
+    script_expect(s, is_reported_as_outdated(d, 1, 2), "a node of the previous release is accepted in an older swarm");
+    script_expect(s, fixture_put(d, 2, "old side", FILE_BYTES) == 0, "the old programs do not continue");
+
+    install(d, 2, UNCAPPED);
+    script_expect(s, fixture_ready(d, 1, READY_MS), "the first node does not continue");
+    script_expect(s, fixture_run_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "a majority is not enough");
+    script_expect(s, fixture_get(d, 1, "old side") == 0, "a file of the old programs is lost");
+    install(d, 3, UNCAPPED);
+    expect_upgraded(d);
+    fixture_end(d);
+}
+
+/* The root replica of the copy shows a swarm that a majority may upgrade. */
+void scenario_upgrade_old_copy(struct script *s) {
+    struct sim_fixture *d = earlier_swarm(s, 3, PROTOCOL_OLDEST - 1);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    struct sim_copy *backup = fixture_copy(d, 3);
+    for (uint32_t host = 3; host >= 1; host--) {
+        install(d, host, PROTOCOL_OLDEST);
+    }
+    expect_request(d, 1, CLIENT_UPGRADE_FINALIZE, 0, "");
+    expect_request(d, 1, CLIENT_UPGRADE_HOLD, 0, "");
+
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_roll_back(d, 3, backup, SIM_ENVS_ALL);
+    sim_copy_free(backup);
+    start_program(d, 3, UNCAPPED);
+    script_expect(s, fixture_ready(d, 3, READY_MS), "the copy does not work with the previous release");
+    install(d, 1, UNCAPPED);
+    install(d, 2, UNCAPPED);
+    script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "the copy ends the hold");
+    install(d, 2, PROTOCOL_OLDEST);
     fixture_end(d);
 }

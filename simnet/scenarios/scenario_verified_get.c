@@ -511,18 +511,3 @@ void scenario_peer_ranges(struct script *s) {
     check_other_form(d, &(const struct storage_policy){.compression = COMPRESSION_ZSTD}, "a compressed range");
     fixture_end(d);
 }
-
-/* The reader has the new program, and the holders have that of the last release. */
-void scenario_peer_ranges_mixed(struct script *s) {
-    const struct fixture_options options = {
-        .nodes = PEER_NODES, .unique = true, .protocol_cap = feature_version(FEATURE_CHUNK_RANGES) - 1};
-    struct sim_fixture *d = sim_fixture_new(s, &options);
-    const struct spread_file f = put_spread(d);
-    fixture_crash(d, f.file.node, SIM_CRASH_PROCESS);
-    swarm_node(&d->stage.swarm, f.file.node)->protocol_cap = 0;
-    fixture_start(d, f.file.node);
-    fixture_wait_healthy(d);
-    expect_hashed_range(d, f.file, FORGED_AT + 1, RANGE_SIZE, 1, "a range from an old node");
-    remove_file(d);
-    fixture_end(d);
-}

@@ -13,7 +13,6 @@
 #define PROGRESS_MS 6000 /* An idle watch reports its revision within this time. */
 #define CUT_OFF_MS 10000 /* An isolated node's watch reports that within this time. */
 #define FILLS 20         /* Transactions of SPACE_STEPS_MAX keys each, for several pages. */
-#define PROTOCOL_WITHOUT_PUSH 10
 #define SETTLED_MS 15000 /* The leaders move to their preferred nodes within this time. */
 #define PUSH_MS 60       /* On a LAN, a change reaches a waiting client this soon after its writer. */
 #define FAILOVER_MS 800  /* The same, counted from the death of the leader. */
@@ -117,8 +116,8 @@ void scenario_watch_reset_cut(struct script *s) {
 }
 
 /* The second watch starts during the isolation, at an earlier revision than the node will next read for the first. */
-static void cut_off(struct script *s, uint32_t protocol_cap) {
-    const struct watching w = begin_with(s, (struct fixture_options){.protocol_cap = protocol_cap});
+void scenario_watch_cut_off(struct script *s) {
+    const struct watching w = begin_with(s, (struct fixture_options){0});
     uint64_t old = put(&w, "a", "1");
     const struct client_message resume = {
         .kind = CLIENT_WATCH,
@@ -137,14 +136,6 @@ static void cut_off(struct script *s, uint32_t protocol_cap) {
     space_exchange_expect_text(first, "a=2 a=3 ");
     space_exchange_expect_text(second, "a=2 a=3 ");
     fixture_end(w.d);
-}
-
-void scenario_watch_cut_off(struct script *s) {
-    cut_off(s, 0);
-}
-
-void scenario_watch_cut_off_polled(struct script *s) {
-    cut_off(s, PROTOCOL_WITHOUT_PUSH);
 }
 
 void scenario_watch_late_replica(struct script *s) {

@@ -69,7 +69,6 @@
     X(disk_full_follower, "disk-full-follower", "one of three disks is full, and the arcs must not count as healthy")  \
     X(small_follower, "small-follower", "one small disk of three overflows, and recovers after removals (I21)")        \
     X(small_majority, "small-majority", "two small disks of three fill up, and removals still work (I21)")             \
-    X(full_upgrading, "full-upgrading", "a full follower catches up while pings carry no levels (I21)")                \
     X(full_unnoticed, "full-unnoticed", "an entry that full followers refuse blocks no removal (I21)")                 \
     X(heap_garbage, "heap-garbage", "the space of small files returns when a third of them are removed (I21)")         \
     X(full_needed, "full-needed", "a full follower catches up when the quorum needs it (I21)")                         \
@@ -152,7 +151,6 @@
       "repair under load is paced, and starts with the groups that have lost most")                                    \
     X(rebuild_space, "rebuild-space", "the rebuild of a lost host leaves space for writes, and status warns first")    \
     X(rebuild_overtakes, "rebuild-overtakes", "a learner without space must not block the repair of a lost copy")      \
-    X(rebuild_overtakes_older, "rebuild-overtakes-older", "the same with a protocol that has no limits")               \
     X(rebuild_bypasses, "rebuild-bypasses", "I26, a node outside the placement takes an arc that does not fit")        \
     X(rebuild_order, "rebuild-order", "arcs that have lost a copy overtake those that only move")                      \
     X(rebuild_order_audits, "rebuild-order-audits", "the same if repair can track few of the missing chunks")          \
@@ -241,8 +239,6 @@
     X(lease_by_quorum, "lease-by-quorum", "the read lease must not serve renewals or reads of a space")                \
     X(space_recreated, "space-recreated", "a space is removed and recreated")                                          \
     X(feed, "feed", "a bucket's feed has each change once and in order, across power cuts and a join")                 \
-    X(feed_filter_gate, "feed-filter-gate", "I16, no filter of a feed before protocol 13")                             \
-    X(feed_before_upgrade, "feed-before-upgrade", "I16, no feed before protocol 10")                                   \
     X(restored, "restored", "I15, fences and revisions continue after a restore, and after a later rescue")            \
     X(backup_behind, "backup-behind", "a node that has missed a new space must not omit it from a backup")             \
     X(space_rescued, "space-rescued", "I15, a space is rescued from a node that has missed changes")                   \
@@ -250,10 +246,8 @@
     X(space_trimmed, "space-trimmed", "reads and watches at the edge of the history")                                  \
     X(space_raised, "space-raised", "revisions skip ahead, and no history is lost")                                    \
     X(space_compacted, "space-compacted", "a long history is compacted in batches, and only once")                     \
-    X(space_old_protocol, "space-old-protocol", "I16, before protocol 11, new requests are refused and watches poll")  \
     X(space_large, "space-large", "a large transaction is atomic when its leader crashes, and no watch misses it")     \
     X(space_large_full, "space-large-full", "full disks refuse only the largest removals")                             \
-    X(space_large_gated, "space-large-gated", "I16, before protocol 12, a large transaction is refused")               \
     X(space_once, "space-once", "a transaction is retried with its id through another node")                           \
     X(space_compared, "space-compared", "a transaction that compares two absent keys")                                 \
     X(space_pages, "space-pages", "keys change between two pages, and a future revision is refused")                   \
@@ -273,7 +267,6 @@
     X(watch_filtered, "watch-filtered", "filtered watches report their progress, and resume on another node")          \
     X(watch_recreated, "watch-recreated", "watches of a space that is removed and recreated")                          \
     X(watch_cut_off, "watch-cut-off", "watches at an isolated node without a replica")                                 \
-    X(watch_cut_off_polled, "watch-cut-off-polled", "the same in a swarm whose leaders hold no queries")               \
     X(watch_reset_cut, "watch-reset-cut", "a node is isolated while it resets a watch")                                \
     X(watch_late_replica, "watch-late-replica", "a watch resumes at a replica that is behind it")                      \
     X(watch_pages, "watch-pages", "changes of several pages, and a listing that must restart")                         \
@@ -307,8 +300,7 @@
     X(old_versions_retained, "old-versions-retained",                                                                  \
       "retained versions outlast their settings, a crash and two full disks")                                          \
     X(old_versions_full, "old-versions-full", "the retention of removed files while two disks are full")               \
-    X(old_versions_thinned, "old-versions-thinned",                                                                    \
-      "I23, a file is rewritten very often, during and after an upgrade")                                              \
+    X(old_versions_thinned, "old-versions-thinned", "I23, a file is rewritten very often")                             \
     X(quota, "quota", "a bucket reaches its quota")                                                                    \
     X(truncated, "truncated", "a node restarts after its uncommitted entries were truncated")                          \
     X(outbox_alone, "outbox-alone", "I7, files are removed while their chunks' groups are unavailable for a minute")   \
@@ -351,7 +343,6 @@
     X(part_time_repair, "part-time-repair", "the repair of a lost server does not wait for a laptop")                  \
     X(role_changes, "role-changes", "three nodes go through combinations of roles with coded files")                   \
     X(role_keeps_copies, "role-keeps-copies", "a timeout never reduces two servers and a witness to one voter")        \
-    X(role_gate, "role-gate", "a swarm of protocol 10 refuses roles")                                                  \
     X(stopped, "stopped", "nodes are stopped gracefully in turn, under load")                                          \
     X(rolling_restart, "rolling-restart", "nodes are killed and restarted in turn, under load")                        \
     X(forged_removal, "forged-removal", "I10, a member orders the removal of all other replicas")                      \
@@ -396,7 +387,6 @@
     X(relay_dead_session, "relay-dead-session",                                                                        \
       "a node behind a new firewall keeps a dead session of a restarted peer")                                         \
     X(relay_slow_receiver, "relay-slow-receiver", "I14, bulk data for a narrow link does not delay pings")             \
-    X(relay_before_upgrade, "relay-before-upgrade", "I16, one node behind NAT until protocol 8")                       \
     X(circuit_forged, "circuit-forged", "an outsider, a hasty caller and a false callee dial a relay")                 \
     X(circuit_buffers, "circuit-buffers", "I13, stalled circuits stay within the limit and lose nothing")              \
     X(old_copy_firewalled, "old-copy-firewalled", "I9, an old copy cannot be dialled at its listed address")           \
@@ -615,6 +605,9 @@
     X(upgrade_race, "upgrade-race", "I16, a node that is rolled back while the others begin to finalize")              \
     X(upgrade_stale_resume, "upgrade-stale-resume", "a hold, and an earlier resume on a node that was rolled back")    \
     X(upgrade_joiners, "upgrade-joiners", "I16, old and new programs that join before, during and after an upgrade")   \
+    X(upgrade_old_swarm, "upgrade-old-swarm", "I16, a majority upgrades a killed swarm of an earlier release")         \
+    X(upgrade_skipped, "upgrade-skipped", "I16, three releases meet in a swarm of the oldest one")                     \
+    X(upgrade_old_copy, "upgrade-old-copy", "I16, a copy from an earlier release starts in a held swarm")              \
     X(upgrade_restored, "upgrade-restored",                                                                            \
       "I16, a directory from before the upgrade, with the old and the new program")                                    \
     X(client_locks, "client-locks", "locks, semaphores and elections of clients that crash and fail over")             \
@@ -631,7 +624,6 @@
     X(client_txns, "client-txns", "I5, transactions and watches of clients that lose connections")                     \
     X(verified_get, "verified-get", "I8, chunks and inline files that only their digests show to be wrong")            \
     X(peer_ranges, "peer-ranges", "I8, short ranges from holders that are intact, corrupt, dying, or have shards")     \
-    X(peer_ranges_mixed, "peer-ranges-mixed", "I16, a node of the last release gets no request for a range")           \
     X(client_retries, "client-retries", "I5, lost responses and failovers between old and new nodes")                  \
     X(client_mounts, "client-mounts", "I5, I6, names, data, locks and snapshots of mounts that crash and pause")       \
     X(client_rollbacks, "client-rollbacks", "rollbacks under mounts of a subdirectory with a default ACL")             \

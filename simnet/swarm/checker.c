@@ -13,8 +13,6 @@
 #include "node/store/store.h"
 #include "node/store/repair/store_report.h"
 #include "node/wire/rescue.h"
-#include "simnet/judges/base_format.h"
-#include "simnet/swarm/programs.h"
 #include "simnet/judges/quorum.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/steps.h"
@@ -318,73 +316,6 @@ static uint64_t first_unseen(const struct checker_view *v, const struct raft *r,
     return (seen > base ? seen : base) + 1;
 }
 
-_Static_assert(PROTOCOL_NEWEST == 16, "oldest_member_reads needs a case for each earlier version");
-
-static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e) {
-    if (!programs_has_older(swarm, 13)) {
-        return true; /* Protocols 14 to 16 add no command. */
-    }
-    if (!programs_has_older(swarm, 12)) {
-        return version_12_entry(e->data, e->size);
-    }
-    if (!version_11_stamp(e->data, e->size)) {
-        return false;
-    }
-    if (!programs_has_older(swarm, 11)) {
-        return version_11_entry(e->data, e->size);
-    }
-    if (!version_10_stamp(e->data, e->size)) {
-        return false;
-    }
-    if (programs_has_older(swarm, 7)) {
-        return base_format_entry(e->data, e->size);
-    }
-    if (programs_has_older(swarm, 8)) {
-        return version_7_entry(e->data, e->size);
-    }
-    if (programs_has_older(swarm, 9)) {
-        return version_8_entry(e->data, e->size);
-    }
-    if (programs_has_older(swarm, 10)) {
-        return version_9_entry(e->data, e->size);
-    }
-    return version_10_entry(e->data, e->size);
-}
-
-/* Random bytes that a member has forged may begin like a command. Every release applies them as an error. */
-static bool is_garbage(const struct raft_entry *e) {
-    struct chunk_ref space[COMMAND_CHUNKS_MAX];
-    struct command command;
-    if (e->size <= STAMP_BYTES) {
-        return false;
-    }
-    return command_decode(e->data + STAMP_BYTES, e->size - STAMP_BYTES, space, &command) != 0;
-}
-
-static bool has_kept_learner(const struct raft_entry *e) {
-    struct raft_config config = {0};
-    (void)raft_config_decode(e->data, e->size, e->index, &config);
-    for (uint32_t i = 0; i < config.count; i++) {
-        if (config.replicas[i].is_kept) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static const char *check_formats(const struct raft_checker *w, const struct raft *r, uint64_t from, uint64_t last) {
-    for (uint64_t i = from; i <= last && programs_has_older(w->swarm, PROTOCOL_NEWEST); i++) {
-        const struct raft_entry *e = raft_entry_at(r, i);
-        if (e->kind != RAFT_ENTRY_CONFIG && !oldest_member_reads(w->swarm, e) && !is_garbage(e)) {
-            return "a command is logged that the swarm's protocol version does not include";
-        }
-        if (e->kind == RAFT_ENTRY_CONFIG && has_kept_learner(e) && programs_has_older(w->swarm, 15)) {
-            return "a configuration is logged that the swarm's protocol version does not include";
-        }
-    }
-    return NULL;
-}
-
 static const char *check_log(struct ledger *l, struct checker_view *v, const struct raft *r, uint64_t base,
                              uint64_t base_term, uint64_t last) {
     const char *wrong = NULL;
@@ -684,7 +615,6 @@ static const char *look(struct raft_checker *w, uint32_t host, uint32_t group, c
         wrong = wrong ? wrong : ledger_base(l, base, base_term, config);
         v->base = base;
     }
-    wrong = wrong ? wrong : check_formats(w, r, first_unseen(v, r, base), st.last);
     wrong = wrong ? wrong : check_log(l, v, r, base, base_term, st.last);
     size_t configs = l->config_count;
     wrong = wrong ? wrong : check_commits(l, v, r, base, st.commit, hard.term);

@@ -169,12 +169,11 @@ static void take_changes(struct name_follower *f) {
     f->lists = true;
 }
 
-/* Any step may fail, because the bucket may have another key, or the swarm an older protocol. It is then repeated. */
+/* Any step may fail, because the bucket may have another key. It is then repeated. */
 static void follower_ended(struct task *t, int status) {
     struct name_follower *f = (struct name_follower *)t;
-    const struct swarm *w = t->group->pool->swarm;
     const bool lists_tree = f->lists && strcmp(folders[t->number], MOUNTS_BUCKET "/") == 0;
-    if (status == ERR_INVALID && lists_tree && !w->mixed && w->nodes[0].protocol_cap == 0) {
+    if (status == ERR_INVALID && lists_tree) {
         task_group_fail(t->group, "a name fails the listing of %s", folders[t->number]);
     }
     if (status != 0) {

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "simnet/swarm/copies.h"
-#include "simnet/swarm/programs.h"
 
 #define MACHINES_RUNS (PRNG_MILLION / 2)
 #define MACHINES_STREAM 28
@@ -53,31 +52,6 @@ static uint32_t count_slots(const struct swarm *w, uint32_t limit) {
 }
 
 bool machines_spread(const struct swarm *w, const struct raft_config *c) {
-    bool active = false;
-    for (uint32_t i = 0; i < w->count; i++) {
-        active =
-            active || (w->nodes[i].ready && node_versions(w->nodes[i].node)->active >= feature_version(FEATURE_HOSTS));
-    }
     uint32_t most = machines_most_voters(w, c);
-    return !active || most <= 1 || count_slots(w, most - 1) < c->count;
-}
-
-void machines_check_gate(struct swarm *w) {
-    const bool lacks_hosts = programs_has_older(w, feature_version(FEATURE_HOSTS));
-    const bool lacks_places = programs_has_older(w, feature_version(FEATURE_PLACES));
-    if (!programs_has_older(w, feature_version(FEATURE_REAL_SPACE))) {
-        return;
-    }
-    for (uint32_t i = 0; i < w->count; i++) {
-        const struct members *table = w->nodes[i].ready ? node_members(w->nodes[i].node) : NULL;
-        for (size_t k = 0; table && k < members_count(table); k++) {
-            const struct member *row = members_at(table, k);
-            const bool needs_hosts = row->host[0] != '\0' || row->replicas.count != 0;
-            const bool needs_places = row->seed != 0 || row->strict_bound;
-            const bool needs_fit = !member_fit_equal(row->fit, (struct member_fit){0});
-            if (needs_fit || (needs_places && lacks_places) || (needs_hosts && lacks_hosts)) {
-                swarm_fail(w, "the row of member %" PRIu32 " has a field that an older member cannot read", row->node);
-            }
-        }
-    }
+    return most <= 1 || count_slots(w, most - 1) < c->count;
 }

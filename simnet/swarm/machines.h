@@ -11,9 +11,7 @@ uint32_t machines_draw(uint64_t seed, uint32_t hosts);
 void machines_name(const struct swarm *w, uint32_t host, char out[MEMBER_HOST_SIZE]);
 /* The most voters of a configuration that share a machine. */
 uint32_t machines_most_voters(const struct swarm *w, const struct raft_config *c);
-/* False if fewer of the voters could share a machine, and the swarm's protocol version places by host. */
+/* False if fewer of the voters could share a machine. */
 bool machines_spread(const struct swarm *w, const struct raft_config *c);
-/* Fails the run if a node's table has a field that some member's program could not read (I16). */
-void machines_check_gate(struct swarm *w);
 
 #endif

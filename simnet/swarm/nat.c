@@ -3,7 +3,7 @@
 #include "simnet/swarm/tuning.h"
 
 #define NAT_STREAM 29
-#define NAT_RUNS (PRNG_MILLION / 3) /* Among the runs at the newest protocol version. */
+#define NAT_RUNS (PRNG_MILLION / 3)
 #define HOST_BEHIND_NAT (PRNG_MILLION / 4 * 3)
 #define HOST_ADVERTISES_NONE (PRNG_MILLION / 3) /* The others detect NAT when they join. */
 
@@ -26,7 +26,7 @@ void nat_init(struct swarm *w, const struct swarm_options *options) {
     struct prng prng;
     prng_init(&prng, options->seed, PRNG_SCENARIO, NAT_STREAM);
     w->no_detours = options->no_detours;
-    if (options->seeded_tuning && !w->mixed && prng_chance(&prng, NAT_RUNS)) {
+    if (options->seeded_tuning && prng_chance(&prng, NAT_RUNS)) {
         draw_routers(w, &prng);
         return;
     }

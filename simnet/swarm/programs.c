@@ -2,32 +2,24 @@
 
 #include <inttypes.h>
 
-#include "node/chunks/inspect.h"
-
 #define MIXED_RUNS (PRNG_MILLION / 3)
-#define FROM_LAST_RELEASE (PRNG_MILLION / 2) /* of the mixed runs; the others start from any release */
 #define JOINS_CAPPED (PRNG_MILLION / 3)
 #define RESTART_UPGRADES (PRNG_MILLION / 4 * 3)
 #define RESTART_ROLLS_BACK (PRNG_MILLION / 8)
 #define PROGRAMS_STREAM 11
-#define OLD_PROTOCOL_STREAM 12
 
 void programs_init(struct swarm *w, const struct swarm_options *options) {
-    struct prng old;
-    prng_init(&old, options->seed, PRNG_SCENARIO, OLD_PROTOCOL_STREAM);
-    const uint32_t first = prng_chance(&old, FROM_LAST_RELEASE) ? PROTOCOL_NEWEST - 1 : PROTOCOL_BASE;
-    w->old_protocol = (uint32_t)prng_range(&old, first, PROTOCOL_NEWEST - 1);
     prng_init(&w->programs, options->seed, PRNG_SCENARIO, PROGRAMS_STREAM);
     w->mixed = options->seeded_tuning && prng_chance(&w->programs, MIXED_RUNS);
     for (uint32_t i = 0; i < w->count; i++) {
         bool capped = w->mixed && (i == 0 || prng_chance(&w->programs, JOINS_CAPPED));
-        w->nodes[i].protocol_cap = capped ? w->old_protocol : options->protocol_cap;
+        w->nodes[i].protocol_cap = capped ? PROTOCOL_OLDEST : options->protocol_cap;
     }
 }
 
 static bool finalization_begun(const struct swarm *w) {
     for (uint32_t i = 0; i < w->count; i++) {
-        if (w->nodes[i].protocol_required > w->old_protocol) {
+        if (w->nodes[i].protocol_required > PROTOCOL_OLDEST) {
             return true;
         }
     }
@@ -47,8 +39,8 @@ void programs_choose(struct swarm_node *n) {
         n->protocol_cap = finalization_begun(w) ? 0 : n->protocol_cap;
     } else if (n->protocol_cap != 0) {
         n->protocol_cap = prng_chance(&w->programs, RESTART_UPGRADES) ? 0 : n->protocol_cap;
-    } else if (n->protocol_required <= w->old_protocol && !n->left && prng_chance(&w->programs, RESTART_ROLLS_BACK)) {
-        n->protocol_cap = w->old_protocol;
+    } else if (n->protocol_required <= PROTOCOL_OLDEST && !n->left && prng_chance(&w->programs, RESTART_ROLLS_BACK)) {
+        n->protocol_cap = PROTOCOL_OLDEST;
     }
 }
 
@@ -67,40 +59,29 @@ static bool is_member(const struct swarm *w, struct swarm_node *n) {
     return true;
 }
 
+/* A majority upgrades a swarm that is below PROTOCOL_OLDEST, so such a member does not count. */
 static const struct swarm_node *find_older_member(struct swarm *w, uint32_t version) {
     for (uint32_t i = 0; i < w->count; i++) {
         struct swarm_node *n = &w->nodes[i];
-        if (n->protocol_required != 0 && n->protocol_required < version && !n->forges && is_member(w, n)) {
+        if (n->protocol_required != 0 && n->protocol_required < version && n->protocol_required >= PROTOCOL_OLDEST &&
+            !n->forges && is_member(w, n)) {
             return n;
         }
     }
     return NULL;
 }
 
-bool programs_has_older(struct swarm *w, uint32_t version) {
-    return find_older_member(w, version) != NULL && !swarm_has_clones(w);
-}
-
-/* A limited program still decodes every message, but the release that it stands for would close the session (I16). */
-static void check_range_requests(struct swarm_node *n) {
-    const bool is_old = node_versions(n->node)->newest < feature_version(FEATURE_CHUNK_RANGES);
-    if (is_old && node_chunks(n->node) && chunks_range_requests(node_chunks(n->node)) > 0) {
-        swarm_fail(n->swarm, "node %" PRIu32 " has a request for a range, which its program cannot decode", n->number);
-    }
-}
-
 void programs_check(struct swarm_node *n) {
     if (!n->node || node_self(n->node) == 0) {
         return;
     }
-    check_range_requests(n);
     uint32_t required = node_protocol_required(n->node);
     n->protocol_required = required > n->protocol_required ? required : n->protocol_required;
     uint32_t active = node_versions(n->node)->active;
     if (n->swarm->least_required == 0 || n->protocol_required < n->swarm->least_required) {
         n->swarm->least_required = n->protocol_required;
     }
-    if (n->swarm->least_required < active && programs_has_older(n->swarm, active)) {
+    if (n->swarm->least_required < active && find_older_member(n->swarm, active) && !swarm_has_clones(n->swarm)) {
         swarm_fail(n->swarm, "protocol version %" PRIu32 " is active although node %" PRIu32 " does not require it",
                    active, find_older_member(n->swarm, active)->number);
     }

@@ -2,7 +2,6 @@
 
 #include "crypto/minmax.h"
 #include "simnet/swarm/copies.h"
-#include "simnet/swarm/programs.h"
 
 #define ROLES_RUNS (PRNG_MILLION / 3)
 #define ROLES_STREAM 30
@@ -12,8 +11,8 @@ void sim_roles_init(struct swarm *w) {
     struct prng prng;
     prng_init(&prng, w->seed, PRNG_SCENARIO, ROLES_STREAM);
     w->roles = w->seeded_tuning && prng_chance(&prng, ROLES_RUNS);
-    if (!w->roles || w->mixed) {
-        return; /* An older swarm refuses a join with a role. */
+    if (!w->roles) {
+        return;
     }
     /* A witness votes only while steady nodes are scarce. */
     const uint64_t first = prng_chance(&prng, PRNG_MILLION / 2) ? MEMBER_PART_TIME : MEMBER_STEADY;
@@ -77,10 +76,4 @@ bool sim_roles_settled(const struct swarm *w, const struct raft_config *c, uint3
         return false;
     }
     return 2 * part_time < voters && 2 * witnesses < voters && witnesses <= 1;
-}
-
-void sim_roles_check_gate(struct swarm *w) {
-    if (sim_roles_in_use(w) && programs_has_older(w, feature_version(FEATURE_ROLES))) {
-        swarm_fail(w, "a member has a role, which an older member cannot read");
-    }
 }

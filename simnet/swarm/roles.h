@@ -13,7 +13,5 @@ bool sim_roles_in_use(const struct swarm *w);
 bool sim_roles_settled(const struct swarm *w, const struct raft_config *c, uint32_t replicas);
 /* Counts the voters with this role in their own tables. */
 uint32_t sim_roles_voters(const struct swarm *w, const struct raft_config *c, enum member_role role);
-/* Fails the run if a table has a role while some member's program does not know roles (I16). */
-void sim_roles_check_gate(struct swarm *w);
 
 #endif

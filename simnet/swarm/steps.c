@@ -58,22 +58,16 @@ static bool is_placed(const struct labelled_voters *goal, const struct member *r
     return false;
 }
 
-static bool has_feature(const struct node *node, enum feature feature) {
-    return node_versions(node)->active >= feature_version(feature);
-}
-
 /* ---- automatic steps (I25) ---- */
 
 /* Covers what operators and upgrades change. It omits the changes that the nodes make themselves: reports of their
- * capacity and their free space, and going out and returning. Older protocols treat those two as a removal and a join.
- */
+ * capacity and their free space, and going out and returning. */
 static uint64_t hash_settings(const struct node *node) {
     const struct members *table = node_members(node);
-    const bool has_absences = has_feature(node, FEATURE_ABSENCES);
-    uint64_t hash = 1 + has_absences;
+    uint64_t hash = 1;
     for (size_t i = 0; i < members_count(table); i++) {
         const struct member *row = members_at(table, i);
-        const enum member_state state = has_absences && row->state == MEMBER_OUT ? MEMBER_UP : row->state;
+        const enum member_state state = row->state == MEMBER_OUT ? MEMBER_UP : row->state;
         const uint64_t numbers[] = {state, row->role, row->allowed, row->replicas.epoch, row->tight_bounds};
         hash = sim_fold(hash, numbers, sizeof(numbers));
         hash = sim_fold(hash, row->host, strlen(row->host) + 1);
@@ -99,7 +93,7 @@ static bool has_absence(const struct node *node) {
     const struct members *table = node_members(node);
     for (size_t i = 0; i < members_count(table); i++) {
         if (members_at(table, i)->state == MEMBER_OUT) {
-            return has_feature(node, FEATURE_ABSENCES);
+            return true;
         }
     }
     return false;
@@ -375,7 +369,7 @@ const char *steps_check(struct swarm *w, uint32_t host, uint32_t group, const st
     struct node *node = swarm_node(w, host)->node;
     const struct members *table = node_members(node);
     const bool is_automatic = begin_step(node, group, joint, steps);
-    if (!has_feature(node, FEATURE_RECODING) || !knows_members(table, joint)) {
+    if (!knows_members(table, joint)) {
         return NULL;
     }
     const uint32_t *placed = NULL;
@@ -384,17 +378,14 @@ const char *steps_check(struct swarm *w, uint32_t host, uint32_t group, const st
         goal.rows[i] = members_find(table, placed[i]);
     }
 
-    const bool has_absences = has_feature(node, FEATURE_ABSENCES);
     const char *wrong = NULL;
     if (!is_forced(node, joint, &goal)) {
         wrong = check_planned(w, table, joint, &goal);
-    } else if (!has_absences) {
-        return NULL; /* Older protocols promise nothing for a step that a failure has forced. */
     }
     if (!wrong && is_automatic) {
         wrong = check_automatic(table, joint, steps);
     }
-    if (!wrong && has_absences) {
+    if (!wrong) {
         wrong = check_kept(w, table, joint, joint, steps);
     }
     return wrong;
@@ -405,7 +396,7 @@ const char *steps_check_learners(struct swarm *w, uint32_t host, uint32_t group,
     const struct node *node = swarm_node(w, host)->node;
     const struct members *table = node_members(node);
     (void)begin_step(node, group, before, steps);
-    if (!has_feature(node, FEATURE_ABSENCES) || !knows_members(table, before) || !knows_members(table, after)) {
+    if (!knows_members(table, before) || !knows_members(table, after)) {
         return NULL;
     }
     return check_kept(w, table, before, after, steps);

@@ -218,7 +218,10 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
     if (params.tuning.groups.piece_bytes < MACHINE_PIECE_MAX) { /* Crashes must fall between the steps of a job. */
         sim_disk_limit_txns(n->host, 8 * (uint64_t)params.tuning.groups.piece_bytes);
     }
-    params.tuning.members.protocol_newest = n->protocol_cap ? n->protocol_cap : PROTOCOL_NEWEST;
+    if (n->protocol_cap != 0) {
+        params.tuning.members.protocol_oldest = PROTOCOL_BASE;
+        params.tuning.members.protocol_newest = n->protocol_cap;
+    }
     int rc = node_new(&params, &n->node);
     CHECK(rc == 0);
 }
@@ -692,8 +695,6 @@ static void note_out_members(struct swarm *w, uint32_t i) {
 }
 
 void swarm_check(struct swarm *w) {
-    machines_check_gate(w);
-    sim_roles_check_gate(w);
     for (uint32_t checked = 0; checked < w->count && checked < CHECKED_NODES_MAX; checked++) {
         uint32_t i = w->next_checked;
         w->next_checked = (i + 1) % w->count;

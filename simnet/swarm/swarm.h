@@ -112,7 +112,6 @@ struct swarm {
     bool coded;              /* Clients may set buckets to be coded or compressed. */
     bool mixed;              /* Restarts randomly upgrade and roll back nodes. */
     bool wants_large_put;    /* A fault waits for one. The next put of the file workload clears this. */
-    uint32_t old_protocol;   /* Protocol version of the old program in a mixed run. */
     uint32_t least_required; /* Lowest version that any node has required; spares a search after each event. */
     uint32_t next_checked;   /* Index of the node with which the next periodic check begins. */
     struct prng programs;

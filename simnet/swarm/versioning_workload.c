@@ -78,11 +78,10 @@ static struct client_op *change_bucket(struct client *c, enum versioning version
         NULL);
 }
 
-/* Returns a date for a lock that must hold throughout the run. If possible, a boot with a wrong clock will pass it.
- * Older protocols do not record such a jump. */
+/* Returns a date for a lock that must hold throughout the run. If possible, a boot with a wrong clock will pass it. */
 static uint64_t lasting_lock_ms(const struct task *t) {
     const struct swarm *w = t->group->pool->swarm;
-    return !w->mixed && sim_wall_latest_ms(w->sim) < NEXT_MONTH_MS ? NEXT_MONTH_MS : FOREVER_MS;
+    return sim_wall_latest_ms(w->sim) < NEXT_MONTH_MS ? NEXT_MONTH_MS : FOREVER_MS;
 }
 
 static struct client_op *put_version(struct versioning_client *x, struct client *c) {

@@ -22,7 +22,7 @@ struct group_call *groups_command_once(struct groups *g, uint32_t group, struct 
  * other than 0, that ends the call instead. */
 void groups_call_hold(struct group_call *call);
 void groups_call_resume(void *call, int status);
-/* Gives such a call a guard (guard.c), and so makes it end with the error of that query. It needs FEATURE_GUARDS. */
+/* Gives such a call a guard (guard.c), and so makes it end with the error of that query. */
 void groups_call_guard(struct group_call *call, const struct query *guard, bool confirms_leader);
 
 #endif

@@ -75,8 +75,8 @@ struct fs_tree {
     struct buf patches;  /* of the block that fs_block_get has read */
     struct buf record;   /* the latest one that records.c has made */
     struct buf *reads;   /* NULL, or the inodes whose rows it has read; see node/fs/LEASES.md */
-    bool has_records;    /* FEATURE_FS_RECORDS */
-    bool saves_space;    /* FEATURE_FS_SHARING, while space is low */
+    bool has_records;    /* as in struct command */
+    bool saves_space;    /* only while space is low */
     size_t listing_work; /* in seeks */
     uint8_t cursor[FS_NAME_MAX + 1];
     uint32_t reported;        /* counts the calls of fs_inode_report */
@@ -182,7 +182,7 @@ int fs_chunk_admit(struct fs_tree *tree, const struct fs_extent *extent, bool *r
 
 /* ---- history.c ---- */
 
-/* Once true, every replica knows FEATURE_FS_HISTORY, so its rules also apply to commands without `starts_history`. */
+/* Once true, the rules of the history also apply to commands without `starts_history`. */
 static inline bool fs_has_history(const struct fs_tree *tree) {
     return tree->head.history_ms != 0;
 }

@@ -181,7 +181,7 @@ int fs_run(struct fs_tree *tree, fs_handler *handler, struct fs_request request)
 
 /* ---- old_parents.c ---- */
 
-/* Creates the missing parents of an old version as they were. Before FEATURE_FS_HISTORY, it does nothing. */
+/* Creates the missing parents of an old version as they were. In a tree without a history, it does nothing. */
 int fs_parents_restore(struct fs_tree *tree, struct fs_place *at, const struct fs_inode *old);
 
 /* ---- history.c ---- */

@@ -23,8 +23,8 @@
  * CHUNK_WHOLE raises the store's format to STORE_FORMAT_FORMS in the same transaction. */
 enum chunk_form {
     CHUNK_WHOLE, /* the stored bytes: the header and the content, which the digest covers */
-    CHUNK_ZSTD,  /* the stored bytes as a frame of compress.h; needs FEATURE_COMPRESSION */
-    CHUNK_SHARD, /* one erasure-coded shard, opaque to the store; needs FEATURE_CODED_CHUNKS */
+    CHUNK_ZSTD,  /* the stored bytes as a frame of compress.h */
+    CHUNK_SHARD, /* one erasure-coded shard, opaque to the store */
     CHUNK_FORMS
 };
 

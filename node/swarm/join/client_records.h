@@ -1,5 +1,5 @@
-/* The roster's calls for remote clients (node/wire/access.h). Those with a callback need FEATURE_REMOTE_CLIENTS, and
- * call it exactly once, later, unless the roster is freed first. */
+/* The roster's calls for remote clients (node/wire/access.h). Those with a callback call it exactly once, later,
+ * unless the roster is freed first. */
 #ifndef SHOAL_CLIENT_RECORDS_H
 #define SHOAL_CLIENT_RECORDS_H
 
@@ -28,10 +28,10 @@ void roster_list_clients(struct roster *r, const uint8_t *after, roster_records_
 void roster_log_in(struct roster *r, const struct access_hello *hello, roster_status_cb *done, void *ctx);
 /* Revokes the client with this name or, if `name` is NULL, logs out the one with this key. ERR_NOT_FOUND. */
 void roster_revoke_client(struct roster *r, const char *name, const uint8_t *key, roster_status_cb *done, void *ctx);
-/* Needs FEATURE_CLIENT_CHANGES. ERR_NOT_FOUND. */
+/* ERR_NOT_FOUND. */
 void roster_set_client(struct roster *r, const char *name, const struct access_rights *rights, roster_status_cb *done,
                        void *ctx);
-/* Tries to set the record's `connected_ms` to the present time. It does nothing without FEATURE_CLIENT_CHANGES. */
+/* Tries to set the record's `connected_ms` to the present time. */
 void roster_note_connection(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE]);
 
 /* Lists members that clients can dial, starting with this node, and returns their number. */

@@ -10,13 +10,10 @@
 #define CHECK_PAUSE_MS 5000
 #define CHECK_PAUSE_PER_MEMBER_MS 500 /* bounds the requests that a node receives each second */
 
-/* Before FEATURE_NEIGHBOURS, a distant member is not queried, and counts as a host of its own. */
 static bool all_responded(const struct roster *r, const struct facts *facts) {
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *member = members_at(r->members, i);
-        struct peers_connection connection;
-        bool is_apart = peers_connection_to(r->params.peers, member->node, &connection) && connection.apart;
-        if (member_serves(member) && !is_apart && !facts_find(facts, FACT_UNPUBLISHED_HOST, member->node)) {
+        if (member_serves(member) && !facts_find(facts, FACT_UNPUBLISHED_HOST, member->node)) {
             return false;
         }
     }
@@ -28,7 +25,7 @@ static void hosts_gathered(void *ctx, struct facts *facts) {
     struct forecast forecast;
     CHECK(r->host_check.polling);
     r->host_check.polling = false;
-    if (r->state != ROSTER_RUNNING || !host_check_pending(r)) {
+    if (r->state != ROSTER_RUNNING || host_check_passed(r)) {
         return;
     }
     if (!all_responded(r, facts)) {
@@ -54,7 +51,7 @@ static void hosts_gathered(void *ctx, struct facts *facts) {
 void host_check_run(struct roster *r) {
     uint64_t now_ms = clock_now_ms(r->params.clock);
     bool has_host = r->params.host && r->params.host[0] != '\0';
-    if (!has_host || !host_check_pending(r)) {
+    if (!has_host || host_check_passed(r)) {
         return;
     }
     if (r->host_check.polling || now_ms < r->host_check.next_ms) {

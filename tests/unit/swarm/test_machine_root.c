@@ -583,7 +583,7 @@ static struct member come_up(struct world *w, uint32_t node, const char *host) {
 TEST(each_lost_place_is_taken_over_once_and_first_on_its_own_host, setup_empty, teardown) {
     struct world *w = *state;
     struct command init = root_init();
-    init.u.init.settings.protocol = feature_version(FEATURE_PLACES);
+    init.u.init.settings.protocol = STORED_PLACES;
     assert_int_equal(apply(w, init).status, 0);
     assert_int_equal(apply(w, ticket_add(1, 20, EXPIRES_MS)).status, 0);
     const struct member out = come_up(w, 2, "a"), gone = come_up(w, 3, "a"), gone_elsewhere = come_up(w, 4, "b");
