@@ -4,6 +4,7 @@
 
 #include "cli/lib/files_internal.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 _Static_assert(sizeof(struct shoal_cursor) == CHANGED_CURSOR_SIZE && (int)SHOAL_CHANGED_VERSION == CHANGED_VERSION &&
                    sizeof(struct shoal_version) == CHANGED_VERSION_SIZE,
@@ -37,7 +38,7 @@ struct shoal_op *shoal_changed_wait(struct shoal *s, const char *folder, const s
     const struct client_message request = {.kind = CLIENT_CHANGED,
                                            .u.ls = {.prefix = text,
                                                     .cursor = {cursor->bytes, sizeof(cursor->bytes)},
-                                                    .wait_ms = client_changed_wait_ms(s->core, wait_ms)}};
+                                                    .wait_ms = (uint32_t)MIN(wait_ms, CHANGED_WAIT_MAX_MS)}};
     return lib_started(op, client_file_request(s->core, NULL, &request, NULL));
 }
 

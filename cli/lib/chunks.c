@@ -32,7 +32,7 @@ struct shoal_op *shoal_chunk_list(struct shoal *s, const char *name, const struc
 
     ((struct lib_chunks *)op)->offset = offset;
     memcpy(request.u.get.version, version->bytes, sizeof(request.u.get.version));
-    const struct client_call_params call = {.request = &request, .verb = "list chunks", .optional = true};
+    const struct client_call_params call = {.request = &request, .verb = "list chunks"};
     return lib_started(op, client_call(s->core, NULL, &call));
 }
 

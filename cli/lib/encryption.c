@@ -113,20 +113,15 @@ int shoal_set_encryption(struct shoal *s, int encryption) {
                                    .get_entropy = get_entropy,
                                    .master_keys = &lib_master_keys,
                                    .hasher = &lib_threaded_hasher},
-        [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal = NO_KEY_HERE, .is_of_gateway = true},
+        [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal = NO_KEY_HERE},
         [SHOAL_ENCRYPTION_READ_ONLY] = {.refusal = "this server holds no key, so it only serves the ciphertext; write "
                                                    "with the shoal command on a machine that has the key",
-                                        .is_of_gateway = true,
                                         .reads_ciphertext = true},
         [SHOAL_ENCRYPTION_SSE_WRITES] = {.refusal = NO_KEY_HERE,
-                                         .is_of_gateway = true,
                                          .master_keys = &lib_master_keys,
                                          .only_encrypts = true,
                                          .get_entropy = get_entropy},
-        [SHOAL_ENCRYPTION_SSE] = {.refusal = NO_KEY_HERE,
-                                  .is_of_gateway = true,
-                                  .master_keys = &lib_master_keys,
-                                  .get_entropy = get_entropy}};
+        [SHOAL_ENCRYPTION_SSE] = {.refusal = NO_KEY_HERE, .master_keys = &lib_master_keys, .get_entropy = get_entropy}};
 
     if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_SSE) {
         return lib_set_error(ERR_INVALID, "shoal_set_encryption: give a handle, and a value of enum shoal_encryption");
@@ -178,23 +173,16 @@ struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket) {
     return lib_started(op, client_bucket_key_id(s->core, NULL, bucket, partition, "bucket stat"));
 }
 
-static int keep_kind(struct lib_key_id_op *k) {
-    const struct client_message *message;
-    if (k->known) {
-        return 0;
-    }
-    TRY(client_call_next(k->base.core, &message, NULL));
-    k->known = true;
-    k->kind = message->u.bucket.change.kind;
-    return 0;
-}
-
-/* A node of an earlier release has no encrypted buckets. */
 static int take_kind(struct shoal_op *op, void *out) {
     struct lib_key_id_op *k = (struct lib_key_id_op *)op;
-    const int rc = keep_kind(k);
+    if (!k->known) {
+        const struct client_message *message;
+        TRY(client_call_next(op->core, &message, NULL));
+        k->known = true;
+        k->kind = message->u.bucket.change.kind;
+    }
     *(struct bucket_kind *)out = k->kind;
-    return rc == ERR_VERSION ? 0 : rc;
+    return 0;
 }
 
 int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out) {

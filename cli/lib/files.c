@@ -191,8 +191,8 @@ static struct shoal_op *compose(struct shoal *s, const char *name, struct client
     return op;
 }
 
-/* Uses the old request, with one name on each line, where possible, because older nodes know no other. A fence, a part
- * number or a name with a newline needs the list of pieces. */
+/* One name on each line takes less space than a list of pieces, and so allows the full 1 MiB of names. A fence, a part
+ * number or a name with a newline needs that list. */
 struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *const *parts, size_t part_count,
                                const struct shoal_change_options *options) {
     struct shoal_change_options given;

@@ -136,10 +136,10 @@ static int take_summary(struct shoal_op *op, void *out) {
         *(struct space_response *)out = *page;
         return 0;
     }
-    if (status < 0 || (status == CLIENT_PENDING && !has_page)) {
-        return status;
+    if (status == 0) {
+        return lib_fail(op, ERR_NOT_FOUND, "kv: no such space");
     }
-    return lib_fail(op, ERR_VERSION, "kv: the summary of a read needs protocol 11; see 'shoal upgrade'");
+    return status;
 }
 
 int shoal_kv_summary(struct shoal_op *op, const struct shoal_kv_summary **ret_summary) {

@@ -42,7 +42,6 @@ struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct sh
                                         .after_ms = given.after_ms,
                                         .page_size = given.page_size,
                                         .old_versions = given.old_versions && !given.as_object,
-                                        .end_times = given.end_times,
                                         .contents = given.raw_contents};
     if (given.uploads) {
         params.scope = LISTING_UPLOADS;

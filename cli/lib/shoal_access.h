@@ -69,7 +69,7 @@ struct shoal_invite_options {
     const char *const *prefixes; /* "BUCKET/", "BUCKET/KEY...", or "KEY..." in the default bucket */
     size_t prefix_count;
     uint64_t client_lifetime_ms; /* from the login; the default is unlimited */
-    /* Lets a reader also read and change these names; the default access is then SHOAL_ACCESS_READ. Protocol 10. */
+    /* Lets a reader also read and change these names; the default access is then SHOAL_ACCESS_READ. */
     const char *const *write_prefixes;
     size_t write_prefix_count;
 };
@@ -97,7 +97,7 @@ int shoal_client_next(struct shoal_op *op, const struct shoal_client **ret_clien
 /* Every node disconnects the client within 5 seconds. Its ticket and the tickets that it created are revoked too. */
 struct shoal_op *shoal_client_revoke(struct shoal *s, const char *name);
 /* Replaces the client's rights with the access and the two kinds of prefixes of the options, and revokes tickets
- * likewise. Every node applies the rights within 5 seconds, and makes the client connect again. Protocol 10. */
+ * likewise. Every node applies the rights within 5 seconds, and makes the client connect again. */
 struct shoal_op *shoal_client_set(struct shoal *s, const char *name, const struct shoal_invite_options *options);
 
 #ifdef __cplusplus

@@ -36,7 +36,7 @@ int shoal_era_result(struct shoal_op *op, uint32_t *ret_era, struct shoal_digest
 enum shoal_health { SHOAL_HEALTHY, SHOAL_DEGRADED, SHOAL_UNAVAILABLE };
 const char *shoal_health_name(int health); /* "ok", "degraded" or "unavailable" */
 /* The node responds from memory, to any client. If the swarm has not been healthy for 15 minutes, shoal_op_warning then
- * has a line for the user. SHOAL_ERR_VERSION: the node runs release 0.7.0 or an earlier one. */
+ * has a line for the user. */
 struct shoal_op *shoal_health_check(struct shoal *s);
 enum shoal_node_state { SHOAL_NODE_JOINING, SHOAL_NODE_UP, SHOAL_NODE_DRAINING, SHOAL_NODE_OUT, SHOAL_NODE_GONE };
 
@@ -49,7 +49,7 @@ struct shoal_corruption { /* its layout never changes */
     const char *kind;
     uint64_t found, repaired;
 };
-#define SHOAL_USABLE_UNKNOWN UINT64_MAX /* without `with_health`, or from an unreachable or older node */
+#define SHOAL_USABLE_UNKNOWN UINT64_MAX /* without `with_health`, or from an unreachable node */
 struct shoal_node {
     uint32_t number;
     uint8_t id[32];
@@ -97,16 +97,15 @@ struct shoal_swarm { /* as the responding node sees it */
     uint64_t usable;                    /* the bytes of replicated files that still fit, or SHOAL_USABLE_UNKNOWN */
     uint32_t first_full;                /* the node that is full then */
     /* One line on the failures that the swarm survives now, and the step that would help or "". Both are NULL without
-     * `with_health`, and from a node of release 0.4.0. */
+     * `with_health`. */
     const char *tolerance, *tolerance_remedy;
     uint32_t spare_nodes; /* any so many more may fail */
-    /* One line on the loss of a whole host. NULL without `with_health`, and from a node of release 0.5.0 or earlier. */
+    /* One line on the loss of a whole host. NULL without `with_health`. */
     const char *host_tolerance;
     bool has_spare_host; /* any one may fail */
     /* Estimates for repair and rebalancing. The rate and the time are 0 while they are unknown. */
     uint64_t repair_left_bytes, repair_bytes_per_second, repair_left_ms;
-    /* One line on the limit of that rate, and the setting that changes it. NULL while the time is unknown, and from
-     * nodes of release 0.6.0 or earlier. */
+    /* One line on the limit of that rate, and the setting that changes it. NULL while the time is unknown. */
     const char *repair_limit;
 };
 /* `with_health` takes a second request, and fills in the health, its reasons, the hosts, the coded chunks and the
@@ -124,7 +123,7 @@ struct shoal_lost {
 };
 /* Lists the lost chunks that one member has found, once for each version that needs them. Other members may list them
  * too. It fails with SHOAL_ERR_REFUSED if the member does not respond, and ends with SHOAL_ERR_TOO_LARGE if the member
- * has more lost chunks than it can track. Unless it is the responding node, this needs protocol version 10. */
+ * has more lost chunks than it can track. */
 struct shoal_op *shoal_lost_list(struct shoal *s, uint32_t node);
 int shoal_lost_next(struct shoal_op *op, const struct shoal_lost **ret_lost); /* or SHOAL_DONE */
 /* Supplies a lost chunk in the form that a node has stored: whole with its header, or as `shards` shards in a row. It
@@ -132,7 +131,7 @@ int shoal_lost_next(struct shoal_op *op, const struct shoal_lost **ret_lost); /*
 struct shoal_op *shoal_lost_return(struct shoal *s, const struct shoal_lost *lost, const void *bytes, size_t size,
                                    uint8_t shards);
 /* Reads a chunk with its header, even if no version needs it any more. `bytes` hold `shards` further shards, or
- * nothing. SHOAL_ERR_NOT_FOUND. This and shoal_chunk_used need admin access, and a node of release 0.7.0. */
+ * nothing. SHOAL_ERR_NOT_FOUND. This and shoal_chunk_used need admin access. */
 struct shoal_op *shoal_chunk_find(struct shoal *s, const struct shoal_digest *chunk, const void *bytes, size_t size,
                                   uint8_t shards);
 int shoal_chunk_find_result(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size);
@@ -147,7 +146,7 @@ enum shoal_node_action {
     SHOAL_NODE_CHECK_STOP, /* these two change nothing, and fail if the step would be unsafe */
     SHOAL_NODE_CHECK_DRAIN,
     SHOAL_NODE_SET,
-    SHOAL_NODE_CHECK_STOP_HOST, /* as CHECK_STOP, for all nodes of the node's host or zone; protocol version 10 */
+    SHOAL_NODE_CHECK_STOP_HOST, /* as CHECK_STOP, for all nodes of the node's host or zone */
     SHOAL_NODE_CHECK_STOP_ZONE
 };
 struct shoal_node_options {
@@ -158,7 +157,7 @@ struct shoal_node_options {
     bool set_capacity, set_maintenance;
     uint64_t capacity;       /* bytes; 0: the whole disk */
     uint64_t maintenance_ms; /* from now; 0 ends the maintenance */
-    const char *role;        /* set: as in shoal_node; NULL leaves it unchanged; protocol version 11 */
+    const char *role;        /* set: as in shoal_node; NULL leaves it unchanged */
 };
 /* With a local handle, node 0 is the node that responds. */
 struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
@@ -175,7 +174,7 @@ int shoal_replicas_set_result(struct shoal_op *op, const struct shoal_replica_fo
 
 /* Gives up members that are permanently lost, and rescues the groups that have no quorum without them. Unless
  * `confirms` is set, it changes nothing, and no nodes stand for all that are unreachable. The result is a report for
- * people. It needs protocol version 12. */
+ * people. */
 #define SHOAL_ABANDON_MAX 128
 struct shoal_op *shoal_abandon(struct shoal *s, const uint32_t *nodes, size_t count, bool confirms);
 int shoal_abandon_result(struct shoal_op *op, const char **ret_report);
@@ -232,7 +231,7 @@ int shoal_priority_result(struct shoal_op *op, enum shoal_priority *ret_priority
 /* Confirms that the original of this copied data directory will never run again. */
 struct shoal_op *shoal_vouch(struct shoal *s);
 
-/* ---- the record of loss (protocol version 13) ------------------------------------------------------------------- */
+/* ---- the record of loss ----------------------------------------------------------------------------------------- */
 
 /* After a rescue or a rollback, the swarm records what it may have lost. While an event is pending, a program should
  * delete no copy that it made earlier. */
@@ -265,11 +264,11 @@ struct shoal_loss_page {
     struct shoal_loss_cursor cursor;
 };
 /* Reads a page of the rows up to `last_kind`, in the order of the arcs. With a bucket, it reads only the pending events
- * that concern it, and a client with a prefix there may do so. An earlier release gives SHOAL_ERR_VERSION. */
+ * that concern it, and a client with a prefix there may do so. */
 struct shoal_op *shoal_losses(struct shoal *s, const char *bucket, int last_kind,
                               const struct shoal_loss_cursor *cursor);
 /* Reads the last accepted event of each cause in the bucket's arcs, for a reader that was absent while they were
- * pending. Before protocol 14, it gives SHOAL_ERR_VERSION. */
+ * pending. */
 struct shoal_op *shoal_losses_accepted(struct shoal *s, const char *bucket);
 int shoal_losses_result(struct shoal_op *op, const struct shoal_loss_page **ret_page);
 int shoal_loss_next(struct shoal_op *op, const struct shoal_loss **ret_loss);
@@ -286,7 +285,7 @@ enum shoal_bookmark_action {
     SHOAL_BOOKMARK_MOVE,  /* also records a rollback; the token changes unless the swarm cannot store that */
     SHOAL_BOOKMARK_REPORT /* the same, for a rollback of which the caller has other evidence */
 };
-struct shoal_bookmark_token { /* all zeros at first, and before protocol version 13 */
+struct shoal_bookmark_token { /* all zeros at first */
     uint8_t bytes[32];
 };
 struct shoal_bookmark_check {

@@ -64,7 +64,7 @@ enum shoal_status {
     SHOAL_ERR_ABORTED = -20,     /* interrupted (shoal_set_interrupt), or abandoned by the swarm */
     SHOAL_ERR_PROTOCOL = -21,    /* the node's response was malformed */
     SHOAL_ERR_IN_USE = -22,      /* a name or an address is in use */
-    SHOAL_ERR_VERSION = -23,     /* the node or the swarm must be upgraded first */
+    SHOAL_ERR_VERSION = -23,     /* the node, the swarm or this program must be upgraded first */
     SHOAL_ERR_UNREACHABLE = -24, /* no node accepted the connection */
     SHOAL_ERR_STALE = -25,       /* a fencing token or a revision is too old */
     SHOAL_ERR_FULL = -29,        /* a quota or a size limit is reached */
@@ -160,7 +160,7 @@ void shoal_op_free(struct shoal_op *op);
 /* The message for the error that the last call with this operation returned. */
 const char *shoal_op_error(const struct shoal_op *op);
 /* After a success: NULL, or a line for the user. A change has one if it has stored plain text in a bucket that encrypts
- * by default; nodes up to release 0.5.0 do not report that. It is valid until the operation is freed. */
+ * by default. It is valid until the operation is freed. */
 const char *shoal_op_warning(const struct shoal_op *op);
 /* Fails the operation unless it ends within this time from now: with SHOAL_ERR_UNSURE if it has sent a change, else
  * with SHOAL_ERR_TIMEOUT. Returns `op`. */

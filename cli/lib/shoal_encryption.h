@@ -34,8 +34,7 @@ int shoal_set_encryption(struct shoal *s, int encryption);
  * it needs only the arc of that name, and as BUCKET/ only one arc. */
 struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket);
 int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out);
-/* The same operation reads the bucket's enum shoal_sse, and its enum shoal_layout. A node of release 0.4.0 reports
- * neither. */
+/* The same operation reads the bucket's enum shoal_sse, and its enum shoal_layout. */
 int shoal_bucket_sse_result(struct shoal_op *op, int *ret_sse);
 int shoal_bucket_layout_result(struct shoal_op *op, int *ret_layout);
 /* Fails with SHOAL_ERR_ENCRYPTED if this machine has a key for the bucket of this file, or if the swarm has it as
@@ -59,7 +58,7 @@ int shoal_stage_for(struct shoal *s, const char *staged_prefix, const char *fina
  * object. Each then sends its request only after a stat. A handle with master keys always does so, and the nodes do so
  * in a bucket with a default. */
 void shoal_protect_sse(struct shoal *s, bool protects);
-/* Whether the handle has connected to a swarm of protocol 12 or later. A put without master keys then needs no stat,
+/* True for every handle: the nodes check each put. A put without master keys therefore needs no stat,
  * and shoal_op_warning reports each put of plain text into a bucket with a default. */
 bool shoal_nodes_check_puts(struct shoal *s);
 

@@ -10,7 +10,7 @@ extern "C" {
 
 #define SHOAL_NAME_MAX 1088       /* bytes of a name: BUCKET/KEY, or a key without a slash in the bucket "default" */
 #define SHOAL_BUCKET_MAX 63       /* of a bucket: lowercase letters, digits, '.' and '-' */
-#define SHOAL_FILE_KEY_MAX 1024   /* of a key: UTF-8; control characters need protocol 8 */
+#define SHOAL_FILE_KEY_MAX 1024   /* of a key: UTF-8 */
 #define SHOAL_ATTRIBUTES_MAX 2048 /* of the encoded metadata of a file */
 #define SHOAL_VERSIONS_MAX 100    /* old versions that a bucket can keep for each name */
 #define SHOAL_FENCE_NONE UINT64_MAX
@@ -72,7 +72,7 @@ struct shoal_file {
     /* From shoal_list: */
     bool is_folder;    /* only `name` and `key` are set, and end with the delimiter */
     bool is_old;       /* a version that was replaced or removed */
-    uint64_t ended_ms; /* when that happened, with the option `end_times` */
+    uint64_t ended_ms; /* when that happened */
     /* From shoal_put: */
     uint64_t deduplicated; /* bytes that the swarm already had */
     /* From shoal_stat: */
@@ -258,7 +258,7 @@ struct shoal_list_options {
     size_t size;
     bool folders;                       /* the same as the delimiter "/" */
     bool old_versions;                  /* follow each name with its old versions, newest first */
-    bool end_times;                     /* set their `ended_ms`; not with `as_object` */
+    bool end_times;                     /* has no effect: they always have `ended_ms`, except with `as_object` */
     uint32_t page_size;                 /* entries in one request, at most 1001; lower it to read only the first few */
     const char *delimiter;              /* any bytes; keys that have it after the prefix are reported as folders */
     const char *after;                  /* any bytes; begin after this key, and after its folder if it has one */
@@ -270,7 +270,7 @@ struct shoal_list_options {
     uint64_t after_ms;                 /* its `modified_ms` */
     struct shoal_version next_version; /* optional: the version that followed it, which may have the same time */
     /* Also return the content and all metadata of small files; use shoal_get for those whose `raw_content` is NULL.
-     * Only for current files, from protocol 11 on. The bandwidth limit does not apply. */
+     * Only for current files. The bandwidth limit does not apply. */
     bool raw_contents;
     uint8_t padding2[7];
 };
@@ -307,7 +307,7 @@ struct shoal_changed_page {
  * cover. Versions come from the whole bucket. */
 struct shoal_op *shoal_changed_since(struct shoal *s, const char *folder, const struct shoal_cursor *cursor);
 /* The same, but the node holds an empty response back for about `wait_ms`, at most 10 s. That saves an idle reader's
- * traffic. It responds at once to the first request of a handle, and before protocol 14. */
+ * traffic. */
 struct shoal_op *shoal_changed_wait(struct shoal *s, const char *folder, const struct shoal_cursor *cursor,
                                     uint64_t wait_ms);
 int shoal_changed_next(struct shoal_op *op, const struct shoal_changed **ret_changed); /* or SHOAL_DONE */
@@ -375,7 +375,7 @@ struct shoal_bucket_options {
     uint8_t padding[4];
     uint64_t layout;            /* create: enum shoal_layout. It cannot be changed. */
     struct shoal_key_id key_id; /* create: encrypts a flat bucket for ever; see shoal_encryption.h */
-    uint64_t sse;               /* enum shoal_sse; it needs protocol version 11 */
+    uint64_t sse;               /* enum shoal_sse */
 };
 /* Each changes the record atomically. The first fails with SHOAL_ERR_EXISTS, and the others with SHOAL_ERR_NO_BUCKET.
  * A deletion fails with SHOAL_ERR_IN_USE while there are files, or versions or markers that versioning keeps. */

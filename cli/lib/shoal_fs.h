@@ -45,7 +45,7 @@ struct shoal_fs_options {
      * result within SHOAL_FS_APPLY_MS of the call's end. */
     shoal_fs_drop *drop_attributes;
     void *context; /* for that function */
-    /* Locks need only read access, and protocol 12. To other mounts they are all shared. A writer that they have
+    /* Locks need only read access. To other mounts they are all shared. A writer that they have
      * refused for 30 seconds ends them. */
     bool is_reader;
     uint8_t padding_3[7];

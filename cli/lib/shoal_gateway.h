@@ -24,7 +24,7 @@ struct shoal_attestation {
     uint32_t signer;                /* the number of the node; 0 if the client has signed it */
 };
 /* Has the node sign that this client has requested it, for a purpose that is any text. It needs no quorum.
- * The purpose "web token" is the dashboard's: a remote client signs for it with its own key, from protocol 12 on, if
+ * The purpose "web token" is the dashboard's: a remote client signs for it with its own key if
  * the node's clock is at most ten minutes ahead of its own. */
 struct shoal_op *shoal_attest(struct shoal *s, const char *purpose, uint64_t lifetime_ms);
 /* Needs admin access. Fails with SHOAL_ERR_EXPIRED, or with SHOAL_ERR_INVALID unless a present member has signed the
@@ -81,8 +81,8 @@ struct shoal_arc { /* as the responding node knows it */
 struct shoal_op *shoal_arc_list(struct shoal *s);
 int shoal_arc_next(struct shoal_op *op, const struct shoal_arc **ret_arc); /* or SHOAL_DONE */
 
-/* The next two fail with SHOAL_ERR_REFUSED if that member does not respond. Unless it is the responding node, they need
- * protocol version 9. shoal_metrics_result returns the text of the first. */
+/* The next two fail with SHOAL_ERR_REFUSED if that member does not respond. shoal_metrics_result returns the text of
+ * the first. */
 struct shoal_op *shoal_node_metrics(struct shoal *s, uint32_t node);
 
 #define SHOAL_LATENCY_BUCKETS 24
@@ -120,7 +120,7 @@ struct shoal_op *shoal_node_check_remove(struct shoal *s, uint32_t node, bool fo
 
 /* Makes all later revisions of the space exceed SHOAL_RAISED_REVISION, and so those that clients have got from the
  * other system. The other spaces of its arc skip ahead too, and none loses history. It needs the right to write the
- * space and protocol version 12, and may be repeated. */
+ * space, and may be repeated. */
 #define SHOAL_RAISED_REVISION 1099511627776 /* 2^40 */
 struct shoal_op *shoal_space_raise(struct shoal *s, const char *space);
 /* The highest Raft term of the space's group that the node knows, or 0. It needs that version, but no quorum. */
@@ -132,7 +132,7 @@ int shoal_space_term_result(struct shoal_op *op, uint64_t *ret_term);
 /* A started feed records every change of a bucket's files, atomically with that change, until its consumer trims it.
  * A bucket has one feed, which S3 gateways use for event notifications. Each name belongs to one partition, and a
  * partition's changes are in order. While a partition holds SHOAL_FEED_CHANGES_MAX changes, further ones fail with
- * SHOAL_ERR_FULL. These functions need admin access and protocol version 10. */
+ * SHOAL_ERR_FULL. These functions need admin access. */
 #define SHOAL_FEED_PARTITIONS 16
 #define SHOAL_FEED_CHANGES_MAX 65536
 
@@ -153,7 +153,7 @@ struct shoal_feed_rule {         /* its layout never changes */
     uint64_t kinds;              /* bit N selects the enum shoal_change_kind N */
 };
 /* A start after which the feed records only the changes that match a rule, until the next start. If the rules exceed
- * 16 KiB, their longest texts are shortened, and so match more. It needs protocol version 13. */
+ * 16 KiB, their longest texts are shortened, and so match more. */
 struct shoal_op *shoal_feed_start_filtered(struct shoal *s, const struct shoal_feed *feed,
                                            const struct shoal_feed_rule *rules, size_t count);
 
@@ -174,7 +174,7 @@ struct shoal_change {
     const struct shoal_file *file; /* without `modified_ms`; a removal has only the name and the version */
 };
 /* Reads one page of the changes after the sequence number `after`, which is 0 at first. Fails with SHOAL_ERR_NOT_FOUND
- * unless the feed has been started with this serial. Nodes after release 0.5.0 take UINT64_MAX for any serial. */
+ * unless the feed has been started with this serial. UINT64_MAX stands for any serial. */
 struct shoal_op *shoal_feed_read(struct shoal *s, const struct shoal_feed *feed, uint32_t partition, uint64_t after);
 int shoal_feed_result(struct shoal_op *op, const struct shoal_feed_state **ret_state);
 int shoal_feed_next(struct shoal_op *op, const struct shoal_change **ret_change); /* or SHOAL_DONE */

@@ -8,7 +8,7 @@
  *
  *     tasks.DIGEST           a long task list
  *     from/DIGEST/INPUT      a copy of an input of a service or a periodic job; it needs the right to read INPUT
- *     in/DIGEST              the same for agents of release 0.4.0; a client with prefixes cannot read it
+ *     in/DIGEST              the same, as older jobs name it; a client with prefixes cannot read it
  *     stdin/...              standard input, in segments that shoal_job_sign_input has signed
  *     task/TASK/TOKEN/log/   the output of an attempt; at least the last SHOAL_ATTEMPTS_KEPT of a task are kept
  *     task/TASK/TOKEN/out/N  its output files, until they are published; those of a directory are below out/N/
@@ -110,7 +110,7 @@ struct shoal_submission {
     const char *files; /* "jobs/POOL/NAME/ID/" */
     bool updated;
     bool unchanged;  /* the job was there already, and nothing restarts */
-    bool guarded;    /* by `healthy_ms`; that needs a service that has worked, and an agent of release 0.4.0 */
+    bool guarded;    /* by `healthy_ms`; that needs a service that has worked */
     bool rolls_back; /* the guarded update has a version to return to */
 };
 /* Adds a job, or updates and resumes a service or a periodic job. The error is SHOAL_ERR_EXISTS if the name belongs to

@@ -42,7 +42,6 @@ struct shoal_read_options {
     uint64_t incarnation; /* watch: that of the space at `revision`, if known */
     bool stale;           /* get, list: read the node's own replica, without a quorum */
     uint8_t padding[7];
-    /* The remaining members need protocol 11; the error is SHOAL_ERR_VERSION otherwise. */
     uint64_t limit;          /* list: return at most this many keys; 0: all */
     uint64_t value_size_max; /* get, list: return only the first bytes of each value; 0: all */
     uint64_t wait_ms;        /* changes: wait this long for a revision above `revision`; at most SHOAL_WAIT_MAX_MS */
@@ -65,7 +64,7 @@ int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret
  * shoal_watch, and the read is linearizable. Any new revision of the space ends a wait, also one without a matching
  * change. A missing space is SHOAL_ERR_NOT_FOUND, but a wait from revision 0 first waits for its creation.
  * With `local`, a page that ends above `revision` may be behind the space, and so may its summary. Any other result is
- * still linearizable. A node before release 0.9.0 ignores the option.
+ * still linearizable.
  * A node runs 32 pages at a time for one handle, so that many waits delay its other reads. */
 struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char *key,
                                   const struct shoal_read_options *o);
@@ -80,7 +79,7 @@ struct shoal_kv_summary {
 };
 /* Describes a get, a list or changes, after shoal_key_next has returned SHOAL_DONE or an error, or the key of a get. It
  * sends no request. It succeeds whenever the space was read, so also after SHOAL_ERR_NOT_FOUND, SHOAL_ERR_STALE, and
- * SHOAL_ERR_INVALID for a future revision. Before protocol 11, it fails with SHOAL_ERR_VERSION or the read's error. */
+ * SHOAL_ERR_INVALID for a future revision. */
 int shoal_kv_summary(struct shoal_op *op, const struct shoal_kv_summary **ret_summary);
 
 struct shoal_write_options {
@@ -147,7 +146,7 @@ struct shoal_txn_result {
 /* Runs the steps atomically. `space` and `id` may be NULL. A failed condition is SHOAL_ERR_PRECONDITION. */
 struct shoal_op *shoal_txn(struct shoal *s, const char *space, const struct shoal_step *steps, size_t count,
                            const char *id);
-/* Runs a transaction on one space, with the limits below. It needs protocol 12. The limits on removals apply only if a
+/* Runs a transaction on one space, with the limits below. The limits on removals apply only if a
  * SHOAL_STEP_REMOVE has SHOAL_LARGE_REMOVE_MAX as its `number`; such a transaction needs 192 MiB of free disk space.
  * A watch lists its keys again after a revision that exceeds the usual limits; shoal_kv_changes returns all of it. */
 #define SHOAL_LARGE_STEPS_MAX 512             /* after the first 128, only conditions, puts and removals */
@@ -197,7 +196,7 @@ struct shoal_op *shoal_lease_keep_alive(struct shoal *s, const char *space, uint
  * SHOAL_ERR_EXPIRED after its loss and SHOAL_DONE after its release. Each change also runs the operation's callback. */
 int shoal_lease_state(struct shoal_op *op, const struct shoal_lease **ret_lease);
 /* Reads a lease from the leader, without renewing it, or fails with SHOAL_ERR_EXPIRED. With `keys`, shoal_key_next
- * returns its attached keys, of which only `key` and `key_size` are set. It needs protocol 11. */
+ * returns its attached keys, of which only `key` and `key_size` are set. */
 struct shoal_op *shoal_lease_inspect(struct shoal *s, const char *space, uint64_t lease, bool keys);
 int shoal_lease_time_left(struct shoal_op *op, uint64_t *ret_ttl_ms, uint64_t *ret_left_ms);
 
@@ -229,8 +228,6 @@ int shoal_space_next(struct shoal_op *op, const struct shoal_space **ret_space);
 struct shoal_op *shoal_space_set_quota(struct shoal *s, const char *space, uint64_t bytes);
 /* SHOAL_ERR_PRECONDITION if the space has leases, or has keys and `with_keys` is false. */
 struct shoal_op *shoal_space_remove(struct shoal *s, const char *space, bool with_keys);
-
-/* The remaining functions need protocol 11. */
 
 /* shoal_space_next returns one space, which is read linearizably. SHOAL_ERR_NOT_FOUND if it does not exist. */
 struct shoal_op *shoal_space_stat(struct shoal *s, const char *space);

@@ -21,15 +21,15 @@ struct shoal_storage_policy {
     uint8_t padding[4];
 };
 
-/* Reads the policy of a bucket. SHOAL_ERR_NOT_FOUND; SHOAL_ERR_VERSION from a node of an earlier release. */
+/* Reads the policy of a bucket. SHOAL_ERR_NOT_FOUND. */
 struct shoal_op *shoal_bucket_storage(struct shoal *s, const char *name);
 int shoal_bucket_storage_result(struct shoal_op *op, const struct shoal_storage_policy **ret_policy);
 /* Pass the `changed_ms` that was read, or 0; the new policy gets a later time. NULL sets the defaults. It needs admin
- * access and protocol version 9. Every node follows the new policy within a second. */
+ * access. Every node follows the new policy within a second. */
 struct shoal_op *shoal_bucket_set_storage(struct shoal *s, const char *name, const struct shoal_storage_policy *policy);
 
 /* Measures the bytes that a version takes on the disks of all its replicas, after compression and coding. A chunk that
- * files share counts for each of them. It needs read access without prefixes, and protocol version 9. */
+ * files share counts for each of them. It needs read access without prefixes. */
 struct shoal_op *shoal_stored_size(struct shoal *s, const char *name,
                                    const struct shoal_version *version /* or NULL */);
 /* `ret_partial`: a replica did not respond, and its bytes are missing from the sum. */

@@ -24,7 +24,7 @@
 struct lib_socket {
     struct client_conn *conn; /* NULL once it is closed */
     int fd;
-    bool connecting, reads, writes;
+    bool connecting, writes;
     unsigned events; /* registered with the poller; 0: not registered */
     char address[CLIENT_ENDPOINT_SIZE];
     LIST_ENTRY(lib_socket) link;
@@ -40,13 +40,9 @@ static void report_failure(struct shoal *s, struct client_conn *conn, int status
     report(s, conn, (struct client_event){.kind = CLIENT_EVENT_FAILED, .status = status, .message = message});
 }
 
-/* A socket that waits for nothing leaves the set, because the poller would still report its hangup, again and again. */
 static void update_events(struct shoal *s, struct lib_socket *sock) {
-    unsigned events = 0;
-    if (sock->reads) {
-        events |= SYS_POLL_IN;
-    }
-    if (sock->writes || sock->connecting) {
+    unsigned events = sock->connecting ? SYS_POLL_OUT : SYS_POLL_IN;
+    if (sock->writes) {
         events |= SYS_POLL_OUT;
     }
 
@@ -103,7 +99,6 @@ static void connect_local(struct shoal *s, struct lib_socket *sock) {
         connect_failed(s, sock, false, errno);
         return;
     }
-    sock->reads = true;
     update_events(s, sock);
     report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_CONNECTED});
 }
@@ -191,7 +186,6 @@ static void connect_ended(struct shoal *s, struct lib_socket *sock) {
         connect_failed(s, sock, true, error);
         return;
     }
-    sock->reads = true;
     update_events(s, sock);
     report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_CONNECTED});
 }
@@ -253,7 +247,7 @@ void lib_socket_ready(struct shoal *s, struct lib_socket *sock, unsigned events)
         return;
     }
 
-    bool more = sock->reads && (events & SYS_POLL_IN);
+    bool more = events & SYS_POLL_IN;
     for (int i = 0; more && i < READS_MAX; i++) {
         more = receive(s, sock);
     }
@@ -307,10 +301,6 @@ void lib_socket_output(struct shoal *s, const struct client_output *out) {
         break;
     case CLIENT_OUTPUT_SEND:
         socket_send(s, sock, out->bytes, out->size);
-        break;
-    case CLIENT_OUTPUT_READ:
-        sock->reads = out->reads;
-        update_events(s, sock);
         break;
     default:
         CHECK(out->kind == CLIENT_OUTPUT_CLOSE);

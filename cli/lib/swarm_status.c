@@ -227,7 +227,7 @@ int shoal_status_result(struct shoal_op *op, const struct shoal_swarm **ret_swar
 struct shoal_op *shoal_health_check(struct shoal *s) {
     static const struct lib_family family = {.size = sizeof(struct shoal_op)};
     const struct client_message request = {.kind = CLIENT_HEALTH};
-    const struct client_call_params call = {.request = &request, .verb = "health", .optional = true};
+    const struct client_call_params call = {.request = &request, .verb = "health"};
     struct shoal_op *op = lib_begin(s, &family);
     if (!op) {
         return NULL;

@@ -7,7 +7,6 @@
 #include "node/base/prometheus.h"
 
 #define SERIES_SIZE_MAX 8192 /* a histogram, with the comments of its family */
-#define SAMPLE_SIZE_MAX 256
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
@@ -154,33 +153,6 @@ uint32_t metrics_write_page(const struct metrics *m, uint32_t first, struct buf 
         }
     }
     return 0;
-}
-
-/* The results that are zero take at most `spare_bytes`. */
-static void write_within(const struct metrics *m, unsigned operations, size_t spare_bytes, struct buf *out) {
-    for (const struct metric *row = rows; row < rows + ROWS; row++) {
-        const unsigned count =
-            row->first == LABEL_OPERATION ? operations * labels[row->second].values : count_series(row);
-        write_family(out, row);
-        for (unsigned i = 0; i < count; i++) {
-            const size_t size_before = out->size;
-            const bool is_optional = row->second == LABEL_RESULT && *(const uint64_t *)value_of(m, row, i) == 0;
-            if (!is_optional) {
-                write_series(out, m, row, i);
-            } else if (spare_bytes >= SAMPLE_SIZE_MAX) {
-                write_series(out, m, row, i);
-                spare_bytes -= out->size - size_before;
-            }
-        }
-    }
-}
-
-void metrics_write_abridged(const struct metrics *m, unsigned operations, struct buf *out) {
-    CHECK(out->size == 0 && operations <= METRIC_OPERATIONS);
-    write_within(m, operations, 0, out);
-    const size_t spare_bytes = out->limit - out->size;
-    buf_clear(out);
-    write_within(m, operations, spare_bytes, out);
 }
 
 void metrics_add(struct metrics *sum, const struct metrics *m) {

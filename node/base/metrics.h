@@ -156,11 +156,6 @@ struct metrics {
  * index of the next page, or 0 after the last. Series that are zero are included, and a histogram is never divided.
  */
 uint32_t metrics_write_page(const struct metrics *m, uint32_t first, struct buf *out);
-/*
- * Writes one text for a reader that cannot page. It has only the first `operations` operations, and the results that
- * have never occurred only as far as `out` has space.
- */
-void metrics_write_abridged(const struct metrics *m, unsigned operations, struct buf *out);
 /* Aggregates several nodes: adds the counters and histograms of `m` to `sum`, and keeps the maximum of each gauge. */
 void metrics_add(struct metrics *sum, const struct metrics *m);
 

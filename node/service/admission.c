@@ -82,7 +82,7 @@ int stream_admit(struct channel *channel, const struct client_message *message, 
         TRY(check(c, RESOURCE_REQUESTS, 1, why, why_size));
     }
     size_t body = 0;
-    if (c->multiplexed && op->input) {
+    if (op->input) {
         body = MULTIPLEX_INITIAL_CREDIT;
         TRY(check(c, RESOURCE_BODY_BYTES, body, why, why_size));
     }

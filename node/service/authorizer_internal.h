@@ -61,7 +61,7 @@ void authorizer_init(struct authorizer *authorizer, const struct service_params 
 /* All authorizations must have been cancelled, and the roster must make no more callbacks. */
 void authorizer_release(struct authorizer *authorizer);
 
-/* Logs the client in if the hello has a ticket, and reads its record. Needs FEATURE_REMOTE_CLIENTS. */
+/* Logs the client in if the hello has a ticket, and reads its record. */
 void authorizer_request(struct authorizer *authorizer, const struct access_hello *hello,
                         struct authorization *authorization);
 /* Ends the authorization in any state, and touches no port. The principal's connection must have been freed. */

@@ -11,23 +11,6 @@ static struct channel *channel_of(struct intake_source *source) {
     return CONTAINER(source, struct channel, source);
 }
 
-/*
- * A channel without a body is read in small pieces, so that many clients cannot fill the memory before their requests
- * are known.
- */
-void clients_flow(struct channel *channel) {
-    size_t most = INTAKE_SMALL;
-    if (channel->source.state != INTAKE_NONE) {
-        most = intake_read_limit(&channel->source);
-    } else if (channel->streams) {
-        most = SIZE_MAX;
-    }
-    if (channel->most != most) {
-        channel->most = most;
-        channel->events->read(channel, most);
-    }
-}
-
 size_t clients_leftover_bytes(const struct clients *c) {
     return *groups_leftover_bytes(c->node->groups);
 }
@@ -49,7 +32,8 @@ void clients_serve(struct clients *c) {
         c->intake.capacity = MAX(c->intake.capacity, c->node->tuning.few_intake_bytes);
     }
     while ((source = intake_next(&c->intake)) != NULL) {
-        clients_flow(channel_of(source));
+        struct channel *channel = channel_of(source);
+        channel->events->turn_begun(channel);
     }
     c->node->metrics->clients_bytes = c->intake.held + c->intake.passed_on;
 }
@@ -66,9 +50,7 @@ static void clients_fire(struct timer *t) {
     struct clients *c = CONTAINER(t, struct clients, timer);
     struct intake_source *source;
     intake_tick(&c->intake);
-    while ((source = intake_unused(&c->intake)) != NULL) {
-        clients_flow(channel_of(source));
-    }
+    intake_end_unused_turns(&c->intake);
     clients_serve(c);
     while ((source = intake_overdue(&c->intake)) != NULL) {
         c->node->metrics->clients_given_up++;
@@ -87,7 +69,6 @@ void clients_enter(struct channel *channel) {
 void clients_leave(struct channel *channel) {
     intake_leave(&channel->clients->intake, &channel->source);
     clients_serve(channel->clients);
-    clients_flow(channel);
 }
 
 void clients_received(struct channel *channel, size_t held) {
@@ -95,13 +76,11 @@ void clients_received(struct channel *channel, size_t held) {
         intake_received(&channel->clients->intake, &channel->source, held);
         clients_serve(channel->clients);
     }
-    clients_flow(channel);
 }
 
 void clients_pause(struct channel *channel, bool is_paused) {
     intake_pause(&channel->clients->intake, &channel->source, is_paused);
     clients_serve(channel->clients);
-    clients_flow(channel);
 }
 
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */

@@ -13,6 +13,7 @@ struct clients {
     size_t small_extra;    /* reserved for small files that take no turn (credit.c) */
     uint32_t shared_slots; /* that have pages */
     LIST_HEAD(, connection) connections;
+    uint64_t last_serial; /* of a connection */
 };
 
 /* service.c: ends the request of a channel whose body has stalled for too long. */
@@ -24,7 +25,6 @@ void clients_enter(struct channel *channel); /* its request body begins */
 void clients_leave(struct channel *channel); /* its body has ended or was abandoned; safe if it has none */
 void clients_received(struct channel *channel, size_t held); /* it has sent data, and `held` bytes are buffered */
 void clients_pause(struct channel *channel, bool is_paused); /* its operation stops or resumes accepting data */
-void clients_flow(struct channel *channel);                  /* updates the channel's read limit */
 void clients_serve(struct clients *c);                       /* gives turns to waiting channels if there is space */
 size_t clients_leftover_bytes(const struct clients *c);      /* see node/base/leftover.h */
 

@@ -1,5 +1,5 @@
 /* A client's connection, independent of its transport: bytes of the client protocol (node/wire/client.h) in, and bytes
- * out. It carries one request at a time until the client sends MULTIPLEX (node/wire/multiplex.h).
+ * out. Requests follow its MULTIPLEX (node/wire/multiplex.h).
  *
  * A frame that is malformed or out of place closes the connection. An idle connection has no timer and no buffer. */
 #ifndef SHOAL_SERVICE_CONNECTION_INTERNAL_H
@@ -18,9 +18,8 @@ struct connection_transport {
     int (*send_owned)(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t size);
     /* Returns the bytes that are queued. The transport calls connection_drained when they have fallen to 0. */
     size_t (*unsent)(void *ctx);
-    /* Limits each later connection_receive to this many bytes; 0 pauses reading. Bytes that the
-     * transport has already read may still be passed. */
-    void (*read)(void *ctx, size_t most);
+    /* Resumes or pauses reading. Bytes that the transport has already read may still be passed. */
+    void (*read)(void *ctx, bool reads);
     /* Closes the transport after the queued bytes. Called at most once; connection_free follows later. */
     void (*close)(void *ctx);
 };

@@ -1,4 +1,4 @@
-/* Credit for the request bodies of a multiplexed connection.
+/* Credit for the request bodies of a connection.
  *
  *   SMALL ─has used half of its credit─▶ QUEUED ─▶ ON_TRIAL ─sends more─▶ LARGE
  *
@@ -133,7 +133,7 @@ static void set_stage(struct request_stream *s, enum upload_stage stage) {
 
 static void take_turns(struct request_stream *s, enum upload_stage stage) {
     set_stage(s, stage);
-    channel_read_done(&s->channel, 0);
+    channel_read_done(&s->channel);
     credit_grant(s);
 }
 

@@ -94,16 +94,6 @@ void intake_pause(struct intake *i, struct intake_source *source, bool is_paused
     }
 }
 
-size_t intake_read_limit(const struct intake_source *source) {
-    if (source->state == INTAKE_SENDING) {
-        return source->reserved + INTAKE_SLACK;
-    }
-    if (source->state == INTAKE_QUIET) {
-        return INTAKE_SMALL;
-    }
-    return 0;
-}
-
 /* ---- turns ------------------------------------------------------------------------------------------------------- */
 
 static bool fits(const struct intake *i, const struct intake_source *source, size_t capacity) {
@@ -177,16 +167,16 @@ void intake_tick(struct intake *i) {
     i->ticks++;
 }
 
-struct intake_source *intake_unused(struct intake *i) {
-    struct intake_source *s;
-    TAILQ_FOREACH(s, &i->sending, link) {
-        bool over = i->ticks - s->active_tick >= INTAKE_TURN_TICKS || i->ticks - s->turn_tick >= INTAKE_SLOW_TICKS;
-        if (over && !TAILQ_EMPTY(&i->waiting)) {
+void intake_end_unused_turns(struct intake *i) {
+    if (TAILQ_EMPTY(&i->waiting)) {
+        return;
+    }
+    for (struct intake_source *s = TAILQ_FIRST(&i->sending), *next; s; s = next) {
+        next = TAILQ_NEXT(s, link);
+        if (i->ticks - s->active_tick >= INTAKE_TURN_TICKS || i->ticks - s->turn_tick >= INTAKE_SLOW_TICKS) {
             move(i, s, INTAKE_QUIET);
-            return s;
         }
     }
-    return NULL;
 }
 
 /* Whether sources wait because others hold memory without progress, and not because the node is slow. */

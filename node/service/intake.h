@@ -8,7 +8,7 @@
  *              └────────────too slow while others wait─────────────┘
  *   any ──pause──▶ PAUSED (its operation accepts no more) ──▶ WAITING
  *
- * Data is never dropped: a source without a turn is simply not read. The node passes a complete piece on without the
+ * Data is never dropped: a source without a turn gets no credit. The node passes a complete piece on without the
  * client's help, which frees its memory. Only a source that stalls within a piece keeps memory. If such sources fill
  * the budget, a spare budget lets one source at a time continue, preferring the one closest to a full piece. When
  * others are waiting for memory, the source that has been silent for longest becomes overdue and is aborted.
@@ -23,8 +23,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define INTAKE_SMALL ((size_t)8 * 1024) /* read from a source without a turn, to see whether it needs one */
-#define INTAKE_SLACK 64                 /* allowance for the framing of a piece */
+#define INTAKE_SMALL ((size_t)8 * 1024) /* a source that holds no more than this blocks no others */
 #define INTAKE_TICK_MS 250
 #define INTAKE_TURN_TICKS 2    /* a turn ends after this much silence, if others wait */
 #define INTAKE_SLOW_TICKS 8    /* or after this long in total; the source must then queue again */
@@ -68,8 +67,6 @@ void intake_received(struct intake *i, struct intake_source *source, size_t held
 /* The source has sent data that is accounted for elsewhere. Resets its silence. */
 void intake_touch(const struct intake *i, struct intake_source *source);
 void intake_pause(struct intake *i, struct intake_source *source, bool is_paused);
-/* The bytes that may be read from the source at once, or 0. */
-size_t intake_read_limit(const struct intake_source *source);
 /*
  * Starts a turn and returns its source, or NULL. Call it until it returns NULL after each of the functions above, and
  * when passed_on has decreased. Turns alternate between the longest waiting and the newest source, so that a long queue
@@ -78,12 +75,10 @@ size_t intake_read_limit(const struct intake_source *source);
 struct intake_source *intake_next(struct intake *i);
 /* Advances the time by one tick. Call it every INTAKE_TICK_MS. */
 void intake_tick(struct intake *i);
-/*
- * If others wait, ends a turn that is idle or too slow, and returns its source. After intake_tick(), call it until it
- * returns NULL.
+/* If others wait, ends the turns that are idle or too slow. Call it after intake_tick(). */
+void intake_end_unused_turns(struct intake *i);
+/* Returns a source to abort, or NULL. Call it after intake_end_unused_turns() and intake_next(), until it returns NULL.
  */
-struct intake_source *intake_unused(struct intake *i);
-/* Returns a source to abort, or NULL. Call it after intake_unused() and intake_next(), until it returns NULL. */
 struct intake_source *intake_overdue(const struct intake *i);
 
 #endif

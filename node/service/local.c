@@ -31,7 +31,6 @@ struct local_conn {
     struct net_conn *net;
     TAILQ_ENTRY(local_conn) link;
     char caller[32];
-    bool paused; /* it is not read */
     enum local_state state;
     uint64_t active_ms; /* when it arrived, got its slot or last sent bytes */
 };
@@ -71,17 +70,12 @@ static size_t conn_unsent(void *ctx) {
     return net_unsent(((struct local_conn *)ctx)->net);
 }
 
-static void conn_read(void *ctx, size_t most) {
+static void conn_read(void *ctx, bool reads) {
     struct local_conn *c = ctx;
-    bool was_paused = c->paused;
-    c->paused = most == 0;
-    if (c->paused) {
-        net_pause(c->net);
-        return;
-    }
-    net_set_read_limit(c->net, most);
-    if (was_paused) {
+    if (reads) {
         net_resume(c->net);
+    } else {
+        net_pause(c->net);
     }
 }
 
@@ -208,8 +202,8 @@ static void admit_timer_fire(struct timer *t) {
     admit_waiting(CONTAINER(t, struct local_server, admit_timer));
 }
 
-/* A stopped server lets a new connection wait until the node exits. Closing it would make the node seem to be of
- * release 0.1.0, which closes the connection for MULTIPLEX. */
+/* A stopped server lets a new connection wait until the node exits. Its client would otherwise keep
+ * reconnecting. */
 void local_server_accepted(struct local_server *s, struct net_conn *net) {
     static const struct net_handler handler = {
         .received = conn_received, .drained = conn_drained, .closed = conn_closed};
@@ -223,7 +217,6 @@ void local_server_accepted(struct local_server *s, struct net_conn *net) {
     (void)snprintf(c->caller, sizeof(c->caller), "local uid %" PRIu32, net_peer_uid(net));
     c->active_ms = clock_now_ms(s->clock);
     c->state = LOCAL_WAITING;
-    c->paused = true;
 
     TAILQ_INSERT_TAIL(&s->waiting, c, link);
     net_set_owner(net, &handler, c);

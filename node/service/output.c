@@ -21,10 +21,10 @@ void output_count(struct connection *c, size_t unsent) {
     account_charge(&c->account, RESOURCE_UNSENT_BYTES, &c->unsent, unsent);
 }
 
-void output_read(struct connection *c, size_t most) {
-    if (!c->closing && c->most != most) {
-        c->most = most;
-        c->params.transport->read(c->params.ctx, most);
+void output_read(struct connection *c, bool reads) {
+    if (!c->closing && c->is_read != reads) {
+        c->is_read = reads;
+        c->params.transport->read(c->params.ctx, reads);
     }
 }
 
@@ -51,8 +51,8 @@ static void response_queued(struct connection *c, int rc) {
     }
     if (rc || is_flooded(c)) {
         connection_close(c);
-    } else if (c->multiplexed && c->unsent > UNSENT_STOP_READING) {
-        output_read(c, 0);
+    } else if (c->unsent > UNSENT_STOP_READING) {
+        output_read(c, false);
     }
 }
 
@@ -109,9 +109,7 @@ size_t output_send(struct connection *c, uint64_t id, const struct client_messag
     buf_init(&frames, SELECT_SIZE_MAX + FRAME_PREFIX_SIZE + FRAME_MAX);
     select_request(c, id, &frames);
     size_t start = frames.size;
-    if (!c->multiplexed) {
-        client_encode_plain(message, rows, count, &frames);
-    } else if (client_schema(message->kind)->rows) {
+    if (client_schema(message->kind)->rows) {
         client_encode_rows(message, rows, count, &frames);
     } else {
         client_encode(message, &frames);

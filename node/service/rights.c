@@ -16,7 +16,7 @@ struct rights_check {
     const struct access_rights *target; /* for its other names: those of access_for_changes if it is a change */
     char *why;
     bool may_change, malformed;
-    bool hidden; /* the denial is ERR_NOT_FOUND, after which an agent of any release reads the original */
+    bool hidden; /* the denial is ERR_NOT_FOUND, after which an agent reads the original */
 };
 
 static bool deny_name(struct rights_check *c, const char *name, size_t size) {

@@ -11,6 +11,10 @@
 #include "node/service/operation_internal.h"
 #include "node/wire/client_reader.h"
 
+#define CLIENT_TOO_OLD                                            \
+    "this client is too old for a node of release " SHOAL_VERSION \
+    "; upgrade the client's program or libshoal, and restart it"
+
 #define UNSENT_PAUSE ((size_t)4 * 1024 * 1024) /* on one connection: its gets and watches pause */
 #define UNSENT_STOP_READING (2 * UNSENT_PAUSE) /* it is no longer read */
 #define UNSENT_CLOSE (16 * UNSENT_PAUSE)       /* it is closed */
@@ -20,11 +24,11 @@ enum upload_stage { UPLOAD_SMALL, UPLOAD_QUEUED, UPLOAD_ON_TRIAL, UPLOAD_LARGE }
 
 enum stream_wait { STREAM_RUNS, STREAM_WAITS_FOR_SPACE, STREAM_WAITS_TO_START };
 
-/* One request of a multiplexed connection, or all requests in turn of a plain one. */
+/* One request of a connection. */
 struct request_stream {
     struct channel channel;
     struct connection *connection;
-    uint64_t id; /* 0: the connection is plain */
+    uint64_t id;
     UT_hash_handle hh;
     size_t charges[RESOURCES];
     uint64_t window;          /* bytes of responses that the client has allowed in total */
@@ -62,17 +66,17 @@ struct connection {
     LIST_ENTRY(connection) link; /* in its principal */
     LIST_ENTRY(connection) clients_link;
     struct clients *clients;
+    uint64_t serial; /* from 1 */
     struct client_reader reader;
     struct account account;
     size_t unsent;            /* as last counted */
     uint64_t unsent_since_ms; /* when `unsent` last rose from 0 */
     size_t partial_frame;     /* its charge for an incomplete request */
-    size_t most;              /* as last passed to transport->read */
+    bool is_read;             /* as last passed to transport->read */
     bool closing;
-    bool multiplexed;
+    bool multiplexed;    /* The node has accepted its MULTIPLEX. */
     bool is_turned_away; /* A stop has sent it a refusal, other than that of a STOP_WATCH. */
-    struct client_profile client;
-    struct request_stream plain;
+    bool is_s3_gateway;
     struct shared_slots shared;
 
     struct authorization acts_for; /* `decided` is NULL unless the connection acts for another client */
@@ -110,7 +114,7 @@ size_t output_send(struct connection *c, uint64_t id, const struct client_messag
 size_t output_send_data(struct connection *c, uint64_t id, uint8_t *buffer, const uint8_t *bytes, size_t size);
 bool output_is_full(const struct connection *c);
 void output_count(struct connection *c, size_t unsent);
-void output_read(struct connection *c, size_t most);
+void output_read(struct connection *c, bool reads);
 
 /* streams.c */
 void streams_init(struct connection *c);

@@ -1,6 +1,6 @@
 /*
- * The client protocol. Each frame holds one CBOR array, [kind, fields...]. A connection begins with one request at a
- * time, and libshoal switches it to multiplexing (multiplex.h). The second column of a request names its response.
+ * The client protocol. Each frame holds one CBOR array, [kind, fields...]. A connection begins with MULTIPLEX, and
+ * then carries many requests at a time (multiplex.h). The second column of a request names its response.
  */
 #ifndef SHOAL_CLIENT_H
 #define SHOAL_CLIENT_H
@@ -38,8 +38,7 @@
 #define CLIENT_BANDWIDTH_MIN ((uint64_t)64 * 1024)
 #define CLIENT_MESSAGE_MAX 512
 #define CLIENT_TEXT_MAX (256 * 1024)
-#define CLIENT_METRICS_UNPAGED 0 /* the `series` of a request for one TEXT, which omits some */
-#define CLIENT_METRICS_FIRST 1
+#define CLIENT_METRICS_FIRST 1 /* the `series` of the first page */
 #define CLIENT_LIST_MAX 500
 #define CLIENT_ABANDON_MAX 128 /* members that one rescue gives up */
 #define CLIENT_FIELDS_MAX 32   /* of a message */
@@ -58,7 +57,7 @@
     X(GET, HEAD, "followed by DATA and END; a RESULT at any point is a failure", FIELDS(get), .later = 1)              \
     X(HEAD, NOTHING, "digest: of the whole content, for the client to verify", FIELDS(head), .later = 1)               \
     X(RM, RESULT, "", FIELDS(rm), .later = 3, .valid = rm_valid)                                                       \
-    X(LS, LIST, "one page; continue with its last name as `after`", FIELDS(ls))                                        \
+    X(LS, LIST, "one page; continue with its last name as `after`. ENTRIES and LS_TIMES replace it", FIELDS(ls))       \
     X(LIST, NOTHING, "more: further names follow", FIELDS(list), ROWS(entry, CLIENT_LIST_MAX))                         \
     X(STAT, STAT_REPLY, "", FIELDS(version), .later = 2)                                                               \
     X(STAT_REPLY, NOTHING, "", FIELDS(stat_reply), .later = 1, .valid = stat_reply_valid)                              \
@@ -70,15 +69,13 @@
       FIELDS(result), .later = 1)                                                                                      \
     X(MEMBER, RESULT, "sent when the change is committed; STATUS_REPLY shows its progress", FIELDS(change),            \
       .later = 1)                                                                                                      \
-    X(TICKETS, TICKETS_REPLY, "one page; continue with its last id", FIELDS(tickets))                                  \
-    X(TICKETS_REPLY, NOTHING, "over: the ticket can no longer be used", FIELDS(list), ROWS(ticket, CLIENT_LIST_MAX))   \
+    X(RETIRED_16, NOTHING, "", NO_FIELDS)                                                                              \
+    X(RETIRED_17, NOTHING, "", NO_FIELDS)                                                                              \
     X(REVOKE, RESULT, "", FIELDS(revoke))                                                                              \
     X(SCRUB, RESULT, "rate: 0 is automatic, 2^64-1 is unchanged; STATUS_REPLY shows the progress", FIELDS(scrub))      \
-    X(METRICS, TEXT, "the node's metrics in the Prometheus text format; series: 1 requests pages", FIELDS(metrics),    \
-      .later = 1)                                                                                                      \
-    X(PEERS, PEERS_REPLY, "one page; continue with its last node as `after`", FIELDS(peers))                           \
-    X(PEERS_REPLY, NOTHING, "the node's addresses for the other members, and the state of each connection",            \
-      FIELDS(list), ROWS(peer, CLIENT_LIST_MAX))                                                                       \
+    X(METRICS, METRICS_PAGE, "one page of the node's metrics; series: 1 at first", FIELDS(metrics), .later = 1)        \
+    X(RETIRED_21, NOTHING, "", NO_FIELDS)                                                                              \
+    X(RETIRED_22, NOTHING, "", NO_FIELDS)                                                                              \
     X(COPY, RESULT, "copies a file to another name; moves: also removes the old name", FIELDS(copy), .later = 2)       \
     X(RESTORE, RESULT, "restores an old version; without a version, the latest", FIELDS(restore))                      \
     X(BUCKETS, BUCKETS_REPLY, "one page, or one bucket; continue with its last name as `after`", FIELDS(buckets),      \
@@ -90,8 +87,7 @@
     X(TRANSACT, SPACE_REPLY, "followed by DATA with the steps (space_steps_encode), and END", FIELDS(transact),        \
       .later = 1)                                                                                                      \
     X(SPACE_REPLY, NOTHING, "", FIELDS(answer), ROWS(space_row, SPACE_ROWS_MAX))                                       \
-    X(KEYS, SPACE_REPLY, "one page; continue with its last key as `after`, and its revision", FIELDS(keys),            \
-      .later = 1)                                                                                                      \
+    X(KEYS, SPACE_PAGE, "one page; continue with its last key as `after`, and its revision", FIELDS(keys), .later = 1) \
     X(WATCH, CHANGES, "a stream until the client disconnects: held responses list the keys, the others list changes",  \
       FIELDS(watch))                                                                                                   \
     X(CHANGES, NOTHING, "without rows: no change up to this revision. UNAVAILABLE: the leader is unreachable",         \
@@ -104,22 +100,20 @@
     X(COMMIT, SPACE_REPLY,                                                                                             \
       "followed by DATA with the parts (client_parts_encode), and END; one response per space, then a RESULT",         \
       FIELDS(commit), .later = 1)                                                                                      \
-    X(HELLO, HELLO_REPLY, "optional: the socket protocol versions that the client supports", FIELDS(hello))            \
-    X(HELLO_REPLY, NOTHING, "the newest socket protocol version that both support, and the node's versions",           \
-      FIELDS(hello_reply))                                                                                             \
+    X(RETIRED_40, NOTHING, "", NO_FIELDS)                                                                              \
+    X(RETIRED_41, NOTHING, "", NO_FIELDS)                                                                              \
     X(UPGRADE, UPGRADE_REPLY, "shows, holds, resumes or finalizes an upgrade", FIELDS(upgrade))                        \
     X(UPGRADE_REPLY, NOTHING, "the versions of the responding node, and a row for each member", FIELDS(upgrade_reply), \
       ROWS(member_versions, MEMBERS_MAX))                                                                              \
     X(LS_TIMES, TIMES_LIST, "as LS, and kept versions have the time at which they ended", FIELDS(ls))                  \
     X(TIMES_LIST, NOTHING, "as LIST; ended_ms is 0 for a current version", FIELDS(list),                               \
       ROWS(timed_entry, CLIENT_LIST_MAX))                                                                              \
-    X(MULTIPLEX, RESULT, "switches the connection to many requests at a time (multiplex.h)", FIELDS(multiplex),        \
-      .later = 1)                                                                                                      \
+    X(MULTIPLEX, RESULT, "precedes the requests of a connection (multiplex.h)", FIELDS(multiplex), .later = 1)         \
     X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 7)                                      \
     X(SELECT, NOTHING, "the following frames belong to this request", FIELDS(select))                                  \
     X(CANCEL, NOTHING, "the client abandons a request", FIELDS(select))                                                \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request", FIELDS(credit))                      \
-    X(PING, NOTHING, "the client checks that the node is alive; id: from socket protocol 6", FIELDS(ping), .later = 1) \
+    X(PING, NOTHING, "the client checks that the node is alive", FIELDS(ping), .later = 1)                             \
     X(PONG, NOTHING, "the response to PING, with its id; also sent during a remote upload", FIELDS(ping), .later = 1)  \
     X(STATUS_DETAILS, STATUS_DETAILS_REPLY, "facts that explain the last STATUS_REPLY", NO_FIELDS)                     \
     X(STATUS_DETAILS_REPLY, NOTHING, "the kinds are in facts.h; a client ignores unknown kinds",                       \
@@ -128,14 +122,15 @@
     X(REPLICAS_SET, REPLICAS_REPLY, "changes the replica count; STATUS_DETAILS shows the progress",                    \
       FIELDS(replicas_set))                                                                                            \
     X(REPLICAS_REPLY, NOTHING, "the previous count, and estimates for the whole swarm", FIELDS(forecast))              \
-    X(PEER_PATHS, PEER_PATHS_REPLY, "as PEERS, with the path of each connection", FIELDS(peers))                       \
-    X(PEER_PATHS_REPLY, NOTHING, "as PEERS_REPLY; path: 0 none, 1 direct, 2 callback, 3 relayed", FIELDS(list),        \
-      ROWS(peer_path, CLIENT_LIST_MAX))                                                                                \
+    X(PEER_PATHS, PEER_PATHS_REPLY, "one page; continue with its last node as `after`", FIELDS(peers))                 \
+    X(PEER_PATHS_REPLY, NOTHING, "the connection to each member; path: 0 none, 1 direct, 2 callback, 3 relayed",       \
+      FIELDS(list), ROWS(peer_path, CLIENT_LIST_MAX))                                                                  \
     X(ACCESS, NOTHING, "admits or disconnects a remote client, and lists members (access.h)", FIELDS(access),          \
       ROWS(access_node, ACCESS_NODES_MAX))                                                                             \
     X(INVITE_CLIENT, TEXT, "a ticket for a remote client", FIELDS(grant))                                              \
-    X(INVITES, INVITES_REPLY, "as TICKETS, with the rights that each client ticket grants", FIELDS(tickets))           \
-    X(INVITES_REPLY, NOTHING, "", FIELDS(list), ROWS(granting_ticket, CLIENT_LIST_MAX))                                \
+    X(INVITES, INVITES_REPLY, "one page of tickets; continue with its last id", FIELDS(tickets))                       \
+    X(INVITES_REPLY, NOTHING, "over: the ticket can no longer be used", FIELDS(list),                                  \
+      ROWS(granting_ticket, CLIENT_LIST_MAX))                                                                          \
     X(RECORDS, RECORDS_REPLY, "one page of remote clients; continue with its last key", FIELDS(records), .later = 1)   \
     X(RECORDS_REPLY, NOTHING, "", FIELDS(list), ROWS(access_record, ACCESS_PAGE_MAX))                                  \
     X(REVOKE_CLIENT, RESULT, "revokes a remote client by name", FIELDS(revoke_client))                                 \
@@ -167,7 +162,7 @@
     X(ACTIVITY, ACTIVITY_REPLY, "the counters of any member, and its events since an earlier response",                \
       FIELDS(activity))                                                                                                \
     X(ACTIVITY_REPLY, NOTHING, "", FIELDS(activity_reply), ROWS(activity_event, TELEMETRY_EVENTS_MAX))                 \
-    X(NODE_METRICS, TEXT, "as METRICS, for any member", FIELDS(node_metrics), .later = 1)                              \
+    X(NODE_METRICS, METRICS_PAGE, "as METRICS, for any member", FIELDS(node_metrics), .later = 1)                      \
     X(BUCKET_STORAGE, BUCKET_STORAGE_REPLY, "reads the storage policy of a bucket", FIELDS(bucket_storage))            \
     X(BUCKET_STORAGE_REPLY, NOTHING, "class: 0 replicated, 1 coded; compression: 0 none, 1 zstd",                      \
       FIELDS(storage_reply))                                                                                           \
@@ -202,8 +197,7 @@
     X(STALE_AGE, NOTHING, "the next response is from a state of at most this age; 2^64-1: unknown", FIELDS(stale_age)) \
     X(CHANGED, CHANGED_REPLY, "the names that have changed since a cursor (changed.h)", FIELDS(changed), .later = 1)   \
     X(CHANGED_REPLY, NOTHING, "lost: list everything again", FIELDS(changed_reply))                                    \
-    X(SPACE_PAGE, NOTHING, "also answers KEYS, from socket protocol 6 and protocol 11 on; continue after its cursor",  \
-      FIELDS(space_page), ROWS(space_row, SPACE_ROWS_MAX))                                                             \
+    X(SPACE_PAGE, NOTHING, "continue after its cursor", FIELDS(space_page), ROWS(space_row, SPACE_ROWS_MAX))           \
     X(SPACE_CHANGES, SPACE_PAGE, "one page of the changes after a revision", FIELDS(space_changes), .later = 2)        \
     X(LEASE, SPACE_PAGE, "the time that a lease has left; counts: without its keys", FIELDS(lease))                    \
     X(SPACE_STAT, SPACES_REPLY, "one space, read from the leader", FIELDS(space_stat))                                 \
@@ -229,15 +223,15 @@
     X(STOP_WATCH, STOP_NOTICE, "while it is open, a stopping node still serves the connection (multiplex.h)",          \
       NO_FIELDS)                                                                                                       \
     X(STOP_NOTICE, NOTHING, "sent at once, and again when the node begins to stop", FIELDS(stop_notice))               \
-    X(SWARM_ID, SWARM_ID_REPLY, "the node responds at once, so MULTIPLEX may follow without a wait", NO_FIELDS)        \
+    X(SWARM_ID, SWARM_ID_REPLY, "only before MULTIPLEX, which may follow without a wait", NO_FIELDS)                   \
     X(SWARM_ID_REPLY, NOTHING, "", FIELDS(swarm_id))                                                                   \
     X(PUT_OUTCOME, RESULT, "retries a PUT without its content: succeeds only if an earlier attempt has", FIELDS(put))  \
     X(CHUNK_USED, RESULT, "NOT_FOUND unless a version references the chunk", FIELDS(chunk_used))                       \
     X(CHUNK_FIND, CHUNK_FOUND, "reads a chunk, even without a reference; DATA holds `shards` further shards",          \
       FIELDS(chunk_find))                                                                                              \
     X(CHUNK_FOUND, NOTHING, "the chunk with its header", FIELDS(chunk_found))                                          \
-    X(METRICS_PAGE, NOTHING,                                                                                           \
-      "also answers METRICS and NODE_METRICS; continue with `next` as `series`, unless it is 0", FIELDS(metrics_page)) \
+    X(METRICS_PAGE, NOTHING, "in the Prometheus text format; continue with `next` as `series`, unless it is 0",        \
+      FIELDS(metrics_page))                                                                                            \
     X(HEALTH, RESULT, "the node responds at once, with a warning if the swarm has a lasting problem", NO_FIELDS)
 
 enum client_kind {
@@ -334,8 +328,8 @@ struct client_peer {
     char listed[CLIENT_ADDR_SIZE];   /* its address in the member table */
     char said[CLIENT_ADDR_SIZE];     /* the last address that it announced, or "" */
     char known[4][CLIENT_ADDR_SIZE]; /* addresses to try, likeliest first; "" ends the list */
-    uint8_t path;                    /* PEER_PATHS_REPLY only: enum client_path; NONE unless it is connected */
-    uint32_t relay;                  /* PEER_PATHS_REPLY only: the relaying member, or 0 */
+    uint8_t path;                    /* enum client_path; NONE unless it is connected */
+    uint32_t relay;                  /* the relaying member, or 0 */
 };
 
 struct client_message {
@@ -403,10 +397,10 @@ struct client_message {
             enum listing_scope scope;
             struct key_bytes delimiter;
             uint32_t after_part;
-            bool contents; /* with LISTING_FILES: of small files (FEATURE_LISTED_CONTENTS) */
+            bool contents; /* with LISTING_FILES: of small files */
             /* CHANGED, which otherwise has only a prefix: */
             struct space_bytes cursor;
-            uint32_t wait_ms; /* for the first change (FEATURE_CHANGED_WAITS) */
+            uint32_t wait_ms; /* for the first change */
         } ls;
         struct {
             struct space_bytes cursor;
@@ -443,7 +437,7 @@ struct client_message {
         struct {
             bool more;
             bool incomplete; /* LOST_REPLY */
-        } list;              /* LIST, TICKETS_REPLY, PEERS_REPLY */
+        } list;              /* LIST, INVITES_REPLY, PEER_PATHS_REPLY */
         struct {
             struct client_text name;
             uint64_t size, modified_ms;
@@ -488,7 +482,7 @@ struct client_message {
         } member;
         struct {
             bool from_start;
-            uint8_t id[TICKET_ID_SIZE]; /* TICKETS: strictly after it; REVOKE: this one */
+            uint8_t id[TICKET_ID_SIZE]; /* INVITES: strictly after it; REVOKE: this one */
         } tickets;
         struct {
             uint32_t after;
@@ -524,12 +518,8 @@ struct client_message {
             struct digest id; /* strictly after it */
         } spaces;
         struct {
-            uint32_t oldest, newest; /* socket protocol versions */
-        } hello;
-        struct {
-            uint32_t socket_protocol; /* HELLO_REPLY only */
             struct node_versions node;
-        } versions; /* HELLO_REPLY, UPGRADE_REPLY */
+        } versions; /* UPGRADE_REPLY */
         struct {
             uint8_t action; /* enum client_upgrade_action */
         } upgrade;
@@ -598,7 +588,7 @@ struct client_message {
         struct {
             bool from_start;
             uint8_t key[ACCESS_KEY_SIZE]; /* strictly after it */
-            bool with_times;              /* the client can decode `connected_ms` */
+            bool with_times;              /* always set; the rows have `connected_ms` */
         } records;
         struct fence_entry fence; /* FENCE_LOAD; FENCES: strictly after its id, which is empty at first */
         struct {
@@ -624,7 +614,7 @@ struct client_message {
             uint64_t age_ms;
         } stale;
         struct {
-            bool has_sse; /* A part has a record. A node that cannot read one reports ERR_VERSION for this field. */
+            bool has_sse; /* A part has a record. */
         } commit;
         struct {
             uint64_t id;
@@ -669,7 +659,7 @@ struct client_bucket {
 struct client_space {
     struct digest id;
     struct space_text name;
-    struct space_state state; /* without `compacted`; `history` is for clients of SOCKET_PROTOCOL_KINDS on */
+    struct space_state state; /* without `compacted` */
     uint32_t watchers;        /* on the responding node */
 };
 
@@ -700,13 +690,13 @@ struct client_ticket {
     uint64_t made_ms, expires_ms;   /* since 1970; the swarm's own time decides the expiry */
     uint32_t uses;                  /* remaining */
     bool over;                      /* it can no longer be used, as far as this node knows */
-    bool for_client;                /* INVITES_REPLY only, as is `grant` */
+    bool for_client;                /* it then has a `grant` */
     struct access_grant grant;
 };
 
 /*
  * Appends a whole frame. Kinds with rows need client_encode_rows(). The row types include struct client_entry for LIST,
- * client_ticket for TICKETS_REPLY, client_member for STATUS_REPLY, client_peer for PEERS_REPLY, client_bucket for
+ * client_ticket for INVITES_REPLY, client_member for STATUS_REPLY, client_peer for PEER_PATHS_REPLY, client_bucket for
  * BUCKETS_REPLY, space_row for SPACE_REPLY and CHANGES, client_space for SPACES_REPLY, and client_member_versions for
  * UPGRADE_REPLY.
  */
@@ -714,9 +704,6 @@ void client_encode(const struct client_message *m, struct buf *out);
 /* A DATA frame without its `size` bytes of content, which the caller sends next. */
 void client_encode_data_head(size_t size, struct buf *out);
 void client_encode_rows(const struct client_message *m, const void *rows, uint32_t count, struct buf *out);
-/* A response for a client without multiplexing, which may be of an older release: it has no later fields, and no later
- * error codes. `rows` is ignored for a kind without rows. */
-void client_encode_plain(const struct client_message *m, const void *rows, uint32_t count, struct buf *out);
 /*
  * Returns 0 or ERR_PROTOCOL. Texts and bytes point into the frame. ret_rows, unless NULL, is set for kinds with rows.
  */

@@ -368,13 +368,6 @@ static const struct field change_fields[] = {F_RANGE(message, u.member.action, 0
 
 static const struct field tickets_fields[] = {F_BOOL(message, u.tickets.from_start), F_FIXED(message, u.tickets.id)};
 static const struct field revoke_fields[] = {F_FIXED(message, u.tickets.id)};
-static const struct field ticket_fields[] = {
-    F_FIXED(struct client_ticket, id),        F_UINT(struct client_ticket, by),
-    F_STRING(struct client_ticket, by_name),  F_UINT(struct client_ticket, made_ms),
-    F_UINT(struct client_ticket, expires_ms), F_UINT(struct client_ticket, uses),
-    F_BOOL(struct client_ticket, over)};
-static const struct schema ticket_schema = {SCHEMA(struct client_ticket, ticket_fields)};
-
 static const struct field bandwidth_fields[] = {F_UINT(message, u.bandwidth.upload),
                                                 F_UINT(message, u.bandwidth.background)};
 static const struct field priority_fields[] = {F_RANGE(message, u.priority, 0, CLIENT_PRIORITIES - 1)};
@@ -425,9 +418,6 @@ static const struct field forecast_fields[] = {
     F_UINT(message, u.forecast.count_before), F_UINT(message, u.forecast.host_limit),
     F_UINT(message, u.forecast.bytes_before), F_UINT(message, u.forecast.bytes_after)};
 
-static const struct field hello_fields[] = {F_UINT(message, u.hello.oldest), F_UINT(message, u.hello.newest)};
-static const struct field hello_reply_fields[] = {F_UINT(message, u.versions.socket_protocol),
-                                                  F_STRUCT(message, u.versions.node, node_versions_schema)};
 static const struct field upgrade_fields[] = {F_RANGE(message, u.upgrade.action, 0, CLIENT_UPGRADE_ACTIONS - 1)};
 static const struct field upgrade_reply_fields[] = {F_STRUCT(message, u.versions.node, node_versions_schema)};
 static const struct field member_versions_fields[] = {
@@ -558,13 +548,10 @@ bool client_request_is_keyed(const struct client_message *m) {
     return client_kind_is_keyed(m->kind) || (m->kind == CLIENT_COPY && !m->u.copy.moves);
 }
 
-static size_t begin_message(const struct client_message *m, bool plain, struct buf *out) {
+static size_t begin_message(const struct client_message *m, struct buf *out) {
     const struct schema *s = client_schema(m->kind);
     size_t mark = frame_begin(out);
-    unsigned omitted = s->later;
-    if (!plain) {
-        omitted = schema_omitted(s, m);
-    }
+    const unsigned omitted = schema_omitted(s, m);
     cbor_put_array(out, 1 + schema_items(s) - omitted);
     cbor_put_uint(out, m->kind);
     schema_put_without(s, m, omitted, out);
@@ -573,7 +560,7 @@ static size_t begin_message(const struct client_message *m, bool plain, struct b
 
 void client_encode(const struct client_message *m, struct buf *out) {
     CHECK(!client_schema(m->kind)->rows);
-    size_t mark = begin_message(m, false, out);
+    size_t mark = begin_message(m, out);
     frame_end(out, mark);
 }
 
@@ -589,25 +576,8 @@ void client_encode_data_head(size_t size, struct buf *out) {
 }
 
 void client_encode_rows(const struct client_message *m, const void *rows, uint32_t count, struct buf *out) {
-    size_t mark = begin_message(m, false, out);
+    size_t mark = begin_message(m, out);
     schema_put_rows(client_schema(m->kind), rows, count, out);
-    frame_end(out, mark);
-}
-
-void client_encode_plain(const struct client_message *m, const void *rows, uint32_t count, struct buf *out) {
-    const struct schema *row = client_schema(m->kind)->rows;
-    struct client_message older = *m;
-    if (m->kind == CLIENT_RESULT && m->u.result.status < ERR_DENIED) {
-        older.u.result.status = ERR_REFUSED;
-    }
-    size_t mark = begin_message(&older, true, out);
-    if (row) {
-        cbor_put_array(out, count);
-    }
-    for (uint32_t i = 0; row && i < count; i++) {
-        cbor_put_array(out, schema_items(row) - row->later);
-        schema_put_without(row, (const uint8_t *)rows + (size_t)i * row->size, row->later, out);
-    }
     frame_end(out, mark);
 }
 

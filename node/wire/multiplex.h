@@ -1,8 +1,7 @@
-/* Many requests on one connection (socket protocol 3). The messages are in client.h.
+/* Many requests on one connection. The messages are in client.h.
  *
- * The client sends MULTIPLEX as its first request. After the successful RESULT, each direction of the connection has a
- * selected request, and every ordinary frame belongs to it. The frames of one request are the same as on a connection
- * that carries nothing else.
+ * The client begins with MULTIPLEX, which only SWARM_ID may precede. After the successful RESULT, each direction of the
+ * connection has a selected request, and every ordinary frame belongs to it.
  *
  *   client  OPEN 1, PUT, DATA,  OPEN 2, STAT,                          SELECT 1, DATA, END
  *   node                                     SELECT 2, STAT_REPLY, CREDIT 1,                 SELECT 1, RESULT
@@ -10,6 +9,9 @@
  * OPEN begins a request and selects it, and the request must be the next frame. Ids rise from 1 on each connection. A
  * request ends with its last response or with CANCEL, which has no response. Both sides discard the frames of a request
  * that has ended. CREDIT, CANCEL, PING and PONG leave the selection as it is.
+ *
+ * In the RESULT of MULTIPLEX, `size` is the node's newest socket protocol, and `before` is the swarm's active protocol
+ * version. Each OPEN has the client's newest socket `protocol`. Each side refuses one below SOCKET_PROTOCOL_OLDEST.
  *
  * A request beyond one of the node's limits fails with ERR_BUSY before it has any effect.
  *
@@ -25,34 +27,31 @@
  * client_request_is_keyed() lists the requests for which nodes guarantee that. A retry returns the first result for a
  * day. A retried PUT that fails early for a reason of its own may return that result, a success, before END.
  *
- * From socket protocol 4 on, `size` in the RESULT of MULTIPLEX is the node's newest socket protocol, and the client may
- * set `accepts_chunks`. With a window of at least MULTIPLEX_CHUNKS_WINDOW, the node may then send CHUNK before the DATA
- * of a chunk. It has not hashed that content, so the client must compare it with the digest before use (I8). With any
- * window, the same holds for a whole file of 1 to INLINE_MAX bytes that is not composed: it comes in one DATA, and its
- * digest is in the HEAD. The node has verified all other DATA.
+ * A client may set `accepts_chunks`. With a window of at least MULTIPLEX_CHUNKS_WINDOW, the node may then send CHUNK
+ * before the DATA of a chunk. It has not hashed that content, so the client must compare it with the digest before use
+ * (I8). With any window, the same holds for a whole file of 1 to INLINE_MAX bytes that is not composed: it comes in one
+ * DATA, and its digest is in the HEAD. The node has verified all other DATA. With `trusts_checksums`, a GET has no
+ * CHUNK responses: the node verifies its own whole copies by their checksums, and all other chunks as for any range.
  *
- * From socket protocol 5 on, a client sets `plain_only` if it has no key for the files of the request. In an encrypted
- * bucket the request then fails with ERR_ENCRYPTED, and the node neither returns ciphertext nor stores content.
+ * A client sets `plain_only` if it has no key for the files of the request. In an encrypted bucket the request then
+ * fails with ERR_ENCRYPTED, and the node neither returns ciphertext nor stores content. It sets `as_stored` if it
+ * passes sealed files on unchanged, as a restore does. Any other sealed file is stored only in a bucket with the key of
+ * its seal.
  *
- * From socket protocol 6 on, a client states its own newest `protocol`, so that the node can refuse a bucket that the
- * client would misread. It sets `as_stored` if it passes sealed files on unchanged, as a restore does. Any other sealed
- * file is stored only in a bucket with the key of its seal. With `trusts_checksums`, a GET has no CHUNK responses: the
- * node verifies its own whole copies by their checksums, and all other chunks as for any range.
- *
- * `before` in the RESULT of MULTIPLEX is the swarm's active protocol version, or 0 before FEATURE_GUARDS.
- * With that feature, every node accepts `protects_sse` in a PUT, and warns of plain text in its RESULT.
+ * A PUT with `protects_sse` fails if it would replace an SSE object with plain text. The RESULT of any PUT warns of
+ * plain text in a bucket that encrypts by default.
  *
  * A node stops in two phases (I24), and so does one at the end of its drain. A refused request has had no effect.
  * - Finishing: it waits for the requests in progress, and takes new ones. It refuses only large uploads with a `key`.
  * - Closing: it waits briefly for those new ones, and refuses all others but renewals and reads of the swarm's status.
- *   It first sends each connection a refusal for a request that has ended, as a warning that older clients discard.
+ *   It first sends each connection a refusal for a request that has ended, as a warning.
  * A STOP_WATCH gets its notice in the first phase, or with MULTIPLEX_LATE_NOTICE_WINDOW in the second. The node then
  * refuses nothing on that connection, and prolongs the phase until the client has cancelled the watch.
  *
  * With `stale`, files and buckets are read from any replica if their group has no quorum, and changes are refused. A
  * STALE_AGE then precedes the response. It belongs to the connection, like a PONG.
  *
- * A node may pass a client of that version a sealed memfd on its Unix socket, with any byte. That memory has
+ * A node may pass a client a sealed memfd on its Unix socket, with any byte. That memory has
  * MULTIPLEX_SLOTS slots, which at first belong to the client, so a client may ignore it. FREE_SLOTS hands slots to the
  * node. The node may then write the content of a DATA to one, and send SHARED_DATA instead, which hands the slot back.
  * The content counts against the credit. The client must also free the slots of the frames that it discards. */
@@ -67,7 +66,7 @@
 #define MULTIPLEX_STOPPING "the node is stopping; retry after its restart, or use another node"
 #define MULTIPLEX_INITIAL_CREDIT ((uint64_t)40 * 1024) /* an inline file needs no round trip for credit */
 #define MULTIPLEX_PIN_WINDOW 1
-#define MULTIPLEX_LATE_NOTICE_WINDOW 1024           /* Release 0.7.0 has one phase, and ignores it. */
+#define MULTIPLEX_LATE_NOTICE_WINDOW 1024
 #define MULTIPLEX_CHUNKS_WINDOW ((uint64_t)4 << 20) /* a client with a smaller one has no memory for whole chunks */
 #define MULTIPLEX_KEY_MAX (UINT64_MAX >> 4)
 #define MULTIPLEX_SLOTS 32
@@ -87,7 +86,7 @@ struct multiplex_open {
     bool as_stored;
     bool trusts_checksums;
     bool stale;
-    bool skips_corrupt; /* leave out the rows that are corrupt on all replicas (FEATURE_SKIP_CORRUPT) */
+    bool skips_corrupt; /* leave out the rows that are corrupt on all replicas */
 };
 
 struct client_message;

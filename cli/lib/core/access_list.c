@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "crypto/check.h"
-#include "crypto/errors.h"
 #include "cli/lib/core/pager_internal.h"
 #include "cli/lib/core/remote.h"
 
@@ -11,26 +10,8 @@ struct access_list {
     struct client_pager pager;
 };
 
-static void resend(struct client_pager *pager) {
-    client_op_free(pager->call);
-    pager->call = NULL;
-}
-
-/* Release 0.2.0 refuses INVITES, and release 0.1.0 closes the connection. Neither has client tickets. */
 static void list_step(struct client_op *op) {
-    struct client_pager *pager = &((struct access_list *)op)->pager;
-    const int status = pager->call ? pager->call->status : 0;
-    const bool is_unknown = status == ERR_VERSION || status == ERR_CLOSED;
-
-    if (is_unknown && pager->request.kind == CLIENT_INVITES && !client_credentials(op->client)) {
-        pager->request.kind = CLIENT_TICKETS;
-        resend(pager);
-    } else if (status == ERR_VERSION && pager->request.kind == CLIENT_RECORDS && pager->request.u.records.with_times) {
-        /* Release 0.3.0 does not know this field. */
-        pager->request.u.records.with_times = false;
-        resend(pager);
-    }
-    client_pager_step(pager);
+    client_pager_step(&((struct access_list *)op)->pager);
 }
 
 int client_list_access_next(struct client_op *op, void *ret_row) {

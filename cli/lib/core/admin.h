@@ -9,7 +9,7 @@ struct client_status {
     struct client_message reply; /* a STATUS_REPLY */
     struct client_member *members;
     uint32_t member_count;
-    struct facts facts; /* empty from a node of an older release */
+    struct facts facts;
     struct swarm_verdict *verdict;
 };
 
@@ -22,7 +22,7 @@ const struct client_status *client_status_result(const struct client_op *op);
 struct client_op *client_metrics(struct client *client, struct client_op *parent, enum client_kind kind, uint32_t node);
 const char *client_metrics_text(const struct client_op *op);
 
-/* The node's connections to the other members. A node of an older release reports no paths. */
+/* The node's connections to the other members. */
 struct client_op *client_peers(struct client *client, struct client_op *parent);
 int client_peers_next(struct client_op *op, struct client_peer *out);
 

@@ -91,7 +91,7 @@ static void swap_passed(struct barrier *b) {
     /* Only a withdrawal includes the third step, which releases the lease. */
     uint32_t count = b->withdraws ? 3 : 2;
     /* Require that the group's parties are still there. The condition on LOCK_PASSED is not enough: a party whose lease
-     * expires, or one of release 0.1.0, leaves without changing that key. */
+     * expires leaves without changing that key. */
     for (uint32_t i = 0; !b->withdraws && i < slot->limit && i < CHECKED_MAX; i++) {
         steps[count++] = (struct space_step){.kind = SPACE_IF_CREATED,
                                              .keys.key = space_text_from(lock_slot_key(group->tokens[i], keys[i])),

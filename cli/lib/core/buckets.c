@@ -22,12 +22,6 @@ int client_buckets_next(struct client_op *op, struct client_bucket *out) {
     if (rc != 0) {
         return rc;
     }
-    /* A bucket without a record gives ERR_NO_BUCKET. An empty one would pass for a bucket without rules. */
-    if (b->pager.request.u.bucket.record_only && out->record.created_ms == 0) {
-        client_op_fail(op, ERR_UNAVAILABLE, "bucket %.*s: the node's response lacks the bucket's record; retry",
-                       (int)last->size, last->bytes);
-        return op->status;
-    }
     if (b->pager.request.u.bucket.one) {
         return 0;
     }

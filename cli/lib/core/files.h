@@ -12,8 +12,6 @@
  * UPLOAD_BEGIN, UPLOAD_ABORT or GUARD; or PUT, COMPOSE or COMPOSE_PIECES with its whole stream in `body`. */
 struct client_op *client_file_request(struct client *client, struct client_op *parent,
                                       const struct client_message *request, const struct buf *body);
-/* The part of `wait_ms` that a CHANGED may request of this swarm. */
-uint32_t client_changed_wait_ms(const struct client *client, uint64_t wait_ms);
 /* Takes the response, which is valid until the operation is freed. Returns 0 once, CLIENT_PENDING or an error. */
 int client_file_response(struct client_op *op, const struct client_message **ret_response);
 /* Makes a file refuse writes with a lower token than this one. `space` is that of the lock. */
@@ -80,9 +78,8 @@ struct client_list_params {
     uint32_t after_part;
     uint32_t page_size; /* 0: the largest */
     bool old_versions;  /* LISTING_FILES: merges all of them in, after the current version of each name */
-    bool end_times;
-    bool contents; /* LISTING_FILES: as in ENTRIES; ignored where the client decrypts names */
-    bool any_one;  /* the caller needs only one entry, which need not be the first */
+    bool contents;      /* LISTING_FILES: as in ENTRIES; ignored where the client decrypts names */
+    bool any_one;       /* the caller needs only one entry, which need not be the first */
 };
 
 struct client_listed {

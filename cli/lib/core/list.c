@@ -1,5 +1,4 @@
-/* A listing. ENTRIES does all the work in the node. A swarm before protocol 8 has only LS, so folders are then formed
- * here. The versions that are kept for undo are a separate listing, which this merges in. */
+/* A listing. The versions that are kept for undo are a separate listing, which this merges in. */
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -10,7 +9,6 @@
 #include "crypto/minmax.h"
 
 #define DEFAULT_BUCKET "default/"
-#define LAST_CHARACTERS "\xf4\x8f\xbf\xbf\xf4\x8f\xbf\xbf" /* of UTF-8; names rarely sort after them */
 #define ID_SIZE sizeof(((struct client_entry *)0)->version)
 #define REPORTED_BYTES_MAX ((size_t)16 << 20) /* a million versions of one key */
 
@@ -35,11 +33,8 @@ struct client_list {
     struct client_op op;
     char prefix[CLIENT_NAME_MAX];
     char delimiter[LISTING_DELIMITER_MAX];
-    bool may_fall_back;         /* to LS */
-    bool folders, old_versions; /* are formed, and merged in, here */
+    bool old_versions; /* are merged in */
     struct name_stream current, old;
-    char folder[CLIENT_NAME_MAX]; /* the last one that was reported */
-    size_t folder_size;
     struct version_position position;
 };
 
@@ -67,10 +62,6 @@ static void stream_init(struct name_stream *stream, struct client_list *l, const
     if (request->u.ls.after.size > 0) {
         memcpy(stream->last, request->u.ls.after.bytes, request->u.ls.after.size);
     }
-}
-
-static struct client_message plain_request(struct client_text prefix, uint32_t limit) {
-    return (struct client_message){.kind = CLIENT_LS, .u.ls = {.prefix = prefix, .limit = MIN(limit, CLIENT_LIST_MAX)}};
 }
 
 static struct client_text without_bucket(struct client_text name) {
@@ -147,41 +138,6 @@ static void stream_fill(struct name_stream *stream) {
     }
 }
 
-/* ---- folders ---------------------------------------------------------------------------------------------------- */
-
-/* The size of the name's first folder below the prefix, or 0. */
-static size_t folder_size(const struct client_list *l, struct client_text name) {
-    size_t size = key_of(l->current.pager.request.u.ls.prefix).size;
-    struct client_text key = key_of(name);
-    if (key.size <= size) {
-        return 0;
-    }
-    const char *slash = memchr(key.bytes + size, '/', key.size - size);
-    return slash ? (size_t)(slash + 1 - name.bytes) : 0;
-}
-
-/* At the end of a page, moves the cursor past the folder, so that the next page does not list the rest of its names. */
-static void skip_folder(struct name_stream *stream, size_t size) {
-    size_t more = sizeof(LAST_CHARACTERS) - 1;
-    if (stream->pager.page.left == 0 && size + more <= NAME_KEY_MAX) {
-        memcpy(stream->last + size, LAST_CHARACTERS, more);
-        stream->pager.request.u.ls.after.size = size + more;
-    }
-}
-
-/* Replaces the entry with its folder. Returns false if that folder has been reported. */
-static bool fold(struct client_list *l, struct client_listed *listed) {
-    size_t size = folder_size(l, listed->entry.name);
-    bool repeats = size > 0 && size == l->folder_size && memcmp(listed->entry.name.bytes, l->folder, size) == 0;
-    l->folder_size = size;
-    if (size > 0) {
-        memcpy(l->folder, listed->entry.name.bytes, size);
-        skip_folder(&l->current, size);
-        *listed = (struct client_listed){.entry.name = {l->folder, size}, .is_folder = true};
-    }
-    return !repeats;
-}
-
 /* ---- versions --------------------------------------------------------------------------------------------------- */
 
 static void enter_key(struct version_position *position, struct client_text key) {
@@ -245,19 +201,6 @@ static bool move_position(struct client_list *l, const struct client_entry *entr
 
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
-static void fall_back_if_refused(struct client_list *l) {
-    struct client_pager *pager = &l->current.pager;
-    const bool is_refused = pager->call && pager->call->status == ERR_VERSION;
-    if (l->may_fall_back && is_refused && pager->request.u.ls.after.size == 0) {
-        const struct client_message request = plain_request(pager->request.u.ls.prefix, pager->request.u.ls.limit);
-        l->may_fall_back = false;
-        l->folders = pager->request.u.ls.delimiter.size > 0;
-        client_op_free(pager->call);
-        stream_init(&l->current, l, &request);
-        client_op_schedule(&l->op);
-    }
-}
-
 /* Returns the entry's inline content, or NULL if it is absent or corrupt. Corruption does not fail the listing, because
  * a get of that file reports it. */
 static const void *verified_content(const struct client_entry *entry) {
@@ -278,7 +221,6 @@ int stored_list_next(struct client_op *op, struct client_listed *out) {
     struct name_stream *current = &l->current;
     struct name_stream *old = &l->old;
 
-    fall_back_if_refused(l);
     while (op->status == CLIENT_PENDING) {
         stream_fill(current);
         stream_fill(old);
@@ -305,13 +247,7 @@ int stored_list_next(struct client_op *op, struct client_listed *out) {
             out->content = verified_content(&stream->entry);
         }
 
-        bool is_new;
-        if (l->folders) {
-            is_new = fold(l, out);
-        } else {
-            is_new = move_position(l, &out->entry);
-        }
-        if (is_new) {
+        if (move_position(l, &out->entry)) {
             return 0;
         }
     }
@@ -320,7 +256,6 @@ int stored_list_next(struct client_op *op, struct client_listed *out) {
 
 static void list_step(struct client_op *op) {
     struct client_list *l = (struct client_list *)op;
-    fall_back_if_refused(l);
     client_pager_step(&l->current.pager);
     if (l->old_versions && op->status == CLIENT_PENDING) {
         client_pager_step(&l->old.pager);
@@ -331,7 +266,7 @@ static void list_release(struct client_op *op) {
     buf_release(&((struct client_list *)op)->position.reported);
 }
 
-/* The cursor of LS is a whole name. */
+/* The cursor of LS_TIMES is a whole name. */
 static struct client_text name_after(const struct client_list_params *params, char out[NAME_TEXT_MAX + 1]) {
     const size_t size = params->prefix.size - without_bucket(params->prefix).size;
     struct client_text bucket;
@@ -348,16 +283,20 @@ static struct client_text name_after(const struct client_list_params *params, ch
 }
 
 static void begin_with_undo(struct client_list *l, const struct client_list_params *params, uint32_t limit) {
-    struct client_message request = plain_request((struct client_text){l->prefix, params->prefix.size}, limit);
+    const struct client_text prefix = {l->prefix, params->prefix.size};
+    const struct client_message current = {
+        .kind = CLIENT_ENTRIES,
+        .u.ls = {
+            .prefix = prefix, .after = {params->after.bytes, MIN(params->after.size, NAME_KEY_MAX)}, .limit = limit}};
+    struct client_message old = {.kind = CLIENT_LS_TIMES,
+                                 .u.ls = {.prefix = prefix, .limit = MIN(limit, CLIENT_LIST_MAX), .past = true}};
     char after[NAME_TEXT_MAX + 1];
     if (params->after.size > 0) {
-        request.u.ls.after = name_after(params, after);
+        old.u.ls.after = name_after(params, after);
     }
     l->old_versions = true;
-    stream_init(&l->current, l, &request);
-    request.kind = params->end_times ? CLIENT_LS_TIMES : CLIENT_LS;
-    request.u.ls.past = true;
-    stream_init(&l->old, l, &request);
+    stream_init(&l->current, l, &current);
+    stream_init(&l->old, l, &old);
 }
 
 /* No key is longer than NAME_KEY_MAX, so the same keys sort after a longer `after` as after its start. */
@@ -384,10 +323,6 @@ static void begin_entries(struct client_list *l, const struct client_list_params
         memcpy(l->position.next, params->next_version, ID_SIZE);
     }
 
-    const bool has_plain_delimiter =
-        params->delimiter.size == 0 || (params->delimiter.size == 1 && l->delimiter[0] == '/');
-    l->may_fall_back = params->scope == LISTING_FILES && !params->contents &&
-                       cbor_is_text((const uint8_t *)l->prefix, params->prefix.size) && has_plain_delimiter;
     stream_init(&l->current, l, &request);
     l->old.state = CLIENT_DONE;
 }

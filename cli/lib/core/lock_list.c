@@ -98,7 +98,7 @@ static bool entry_of(struct lock_list *l, const struct space_row *row, struct cl
     return true;
 }
 
-/* An empty lock was left behind by a holder that crashed, or by release 0.1.0. */
+/* An empty lock was left behind by a holder that crashed. */
 static void space_listed(struct lock_list *l) {
     if (l->all && l->queue.ahead == 0) {
         (void)client_op_replace(&l->op, &l->removal, client_space_remove(l->op.client, &l->op, space_of(l)));

@@ -1,6 +1,5 @@
-/* Reads the metrics of one node page by page, or in one response from a release up to 0.7.0. */
+/* Reads the metrics of one node page by page. */
 #include "cli/lib/core/admin.h"
-#include "crypto/errors.h"
 
 #define PAGES_MAX 64 /* including those that are read again */
 
@@ -15,12 +14,11 @@ struct client_metrics_op {
 };
 
 static void request_from(struct client_metrics_op *m, uint32_t series) {
-    if (series <= CLIENT_METRICS_FIRST) {
+    if (series == CLIENT_METRICS_FIRST) {
         buf_clear(&m->text);
     }
     m->request.u.telemetry.series = series;
-    const struct client_call_params params = {
-        .request = &m->request, .verb = "metrics", .optional = series != CLIENT_METRICS_UNPAGED};
+    const struct client_call_params params = {.request = &m->request, .verb = "metrics"};
     (void)client_op_replace(&m->op, &m->call, client_call(m->op.client, &m->op, &params));
 }
 
@@ -64,16 +62,10 @@ static void metrics_step(struct client_op *op) {
     }
 
     const int rc = client_call_next(m->call, &response, NULL);
-    if (rc == ERR_VERSION && m->request.u.telemetry.series != CLIENT_METRICS_UNPAGED) {
-        request_from(m, CLIENT_METRICS_UNPAGED);
-    } else if (rc < 0) {
+    if (rc < 0) {
         client_op_fail_as(op, m->call);
-    } else if (rc == 0 && response->kind == CLIENT_METRICS_PAGE) {
-        take_page(m, &response->u.metrics_page);
     } else if (rc == 0) {
-        buf_clear(&m->text);
-        buf_append(&m->text, response->u.text.bytes, response->u.text.size);
-        finish(m);
+        take_page(m, &response->u.metrics_page);
     }
 }
 

@@ -33,9 +33,6 @@ static void cut(struct offer_queue *q) {
     struct client_message request = {.kind = CLIENT_OFFER, .u.put.name = q->name};
 
     q->cut++;
-    if (q->is_unsupported) {
-        return;
-    }
     chunk_header_encode(chunk->stored, 0, chunk->size);
     digest_of(chunk->stored, CHUNK_HEADER_SIZE + chunk->size, &chunk->digest);
     request.u.put.digest = chunk->digest;
@@ -75,24 +72,23 @@ void offer_queue_end(struct offer_queue *q) {
     }
 }
 
-bool offer_queue_is_ready(struct offer_queue *q) {
+/* Whether the next chunk has its response. */
+static bool is_ready(struct offer_queue *q) {
     struct queued_chunk *chunk = &q->chunks[q->sent % OFFER_QUEUE_CHUNKS];
     const struct client_message *message;
     if (!chunk->offer) {
-        return q->sent < q->cut;
+        return true;
     }
     if (chunk->offer->status == CLIENT_PENDING) {
         return false;
     }
     const int rc = client_call_next(chunk->offer, &message, NULL);
-    if (rc != 0 && rc != ERR_VERSION) {
+    if (rc != 0) {
         client_op_fail_as(q->upload, chunk->offer);
         return false;
     }
 
-    chunk->is_known = rc == 0 && message->u.result.size == chunk->size;
-    q->is_unsupported |= rc != 0 && !q->is_decided;
-    q->is_decided = true;
+    chunk->is_known = message->u.result.size == chunk->size;
     client_op_free(chunk->offer);
     chunk->offer = NULL;
     return true;
@@ -101,7 +97,7 @@ bool offer_queue_is_ready(struct offer_queue *q) {
 /* Sends the oldest chunk as a record: one byte for the kind, and then the digest or the content. */
 static int send_record(struct offer_queue *q, struct client_op *call, uint64_t *sent_bytes) {
     struct queued_chunk *chunk = &q->chunks[q->sent % OFFER_QUEUE_CHUNKS];
-    const bool skips = chunk->is_known && !q->is_unsupported;
+    const bool skips = chunk->is_known;
     const size_t size = skips ? OFFER_DIGEST_RECORD_SIZE : 1 + chunk->size;
     /* The kind overwrites the last byte of the chunk's header, so the record is contiguous without a copy. */
     uint8_t *record = chunk->stored + CHUNK_HEADER_SIZE - 1;
@@ -109,9 +105,6 @@ static int send_record(struct offer_queue *q, struct client_op *call, uint64_t *
     record[0] = skips ? OFFER_DIGEST : OFFER_CONTENT;
     if (skips) {
         memcpy(record + 1, chunk->digest.bytes, sizeof(chunk->digest.bytes));
-    }
-    if (q->is_unsupported && q->record_sent == 0) {
-        q->record_sent = 1; /* a plain upload has no kinds */
     }
 
     const int rc = client_call_write(call, record + q->record_sent, size - q->record_sent, &written);
@@ -133,7 +126,7 @@ static int send_record(struct offer_queue *q, struct client_op *call, uint64_t *
 
 static int send_records(struct offer_queue *q, struct client_op *call, uint64_t *sent_bytes) {
     while (q->sent < q->cut) {
-        if (!offer_queue_is_ready(q)) {
+        if (!is_ready(q)) {
             return CLIENT_PENDING;
         }
         TRY(send_record(q, call, sent_bytes));

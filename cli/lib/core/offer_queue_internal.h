@@ -21,8 +21,6 @@ struct offer_queue {
     } chunks[OFFER_QUEUE_CHUNKS];
     uint64_t sent, cut;            /* chunks */
     size_t record_sent;            /* bytes of the next chunk's record */
-    bool is_decided;               /* by the response to the first offer: */
-    bool is_unsupported;           /* the swarm takes no offers, so the body is the plain content */
     uint64_t skipped, skipped_max; /* chunks, in this attempt and in the best one */
 };
 
@@ -30,12 +28,10 @@ void offer_queue_release(struct offer_queue *q);
 /* Drops all chunks, because the upload starts again. */
 void offer_queue_clear(struct offer_queue *q);
 bool offer_queue_is_full(const struct offer_queue *q);
-/* Returns the number of bytes that it has taken. These three may fail the upload. */
+/* Returns the number of bytes that it has taken. These two may fail the upload. */
 size_t offer_queue_add(struct offer_queue *q, const uint8_t *bytes, size_t size);
 /* The content is complete. */
 void offer_queue_end(struct offer_queue *q);
-/* Returns whether the next chunk has its response. After the first one, `is_unsupported` may decide the request. */
-bool offer_queue_is_ready(struct offer_queue *q);
 /* Writes records to the PUT, and adds their content to *sent_bytes. Returns 0 when no complete chunk is left, and
  * otherwise as client_call_write. */
 int offer_queue_send(struct offer_queue *q, struct client_op *call, uint64_t *sent_bytes);

@@ -1,8 +1,7 @@
 /* A streamed upload. After a failover the whole content is sent again, from a kept copy or by the caller. The new node
  * finds the chunks that are stored already, and the idempotency key keeps the name from being committed twice.
  *
- * An upload with offers skips those chunks. Its PUT begins after the first response, which shows whether the swarm
- * takes offers.
+ * An upload with offers skips those chunks.
  *
  * A node has memory for few partial chunks, and aborts an upload that stalls within one. An upload whose caller may
  * pause therefore gathers: a partial chunk waits in its stash for the write that completes it. A connection also
@@ -24,7 +23,7 @@
 
 struct client_put {
     struct client_op op;
-    struct client_op *call;        /* NULL until it has a stream, and its first offer a response */
+    struct client_op *call;        /* NULL until it has a stream */
     struct offer_queue offers;     /* its `upload` is NULL if there are none */
     struct client_message request; /* while there is no call; it points into `request_frame` */
     struct buf request_frame;
@@ -186,15 +185,6 @@ static bool catch_up_for_write(struct client_put *p) {
     return !offer_queue_is_full(&p->offers) && client_now_ms(p->op.client) >= p->resume_ms;
 }
 
-static void begin_after_first_offer(struct client_put *p) {
-    const bool has_response = offer_queue_is_ready(&p->offers);
-    const bool is_empty = p->ended && p->offers.cut == 0;
-    if (has_response || is_empty) {
-        p->request.u.put.offered = p->offers.is_decided && !p->offers.is_unsupported;
-        begin_call(p, &p->request);
-    }
-}
-
 static void call_ended(struct client_put *p) {
     const struct client_message *result;
     if (p->call->status < 0) {
@@ -217,9 +207,6 @@ static void put_step(struct client_op *op) {
 
     if (!p->call && p->gathers && p->ended) {
         begin_or_queue(p);
-    }
-    if (!p->call && !p->gathers) {
-        begin_after_first_offer(p);
     }
 
     if (p->call && p->call->status != CLIENT_PENDING) {
@@ -436,7 +423,7 @@ struct client_op *stored_put(struct client *client, struct client_op *parent, co
     buf_init(&p->system_bytes, SIZE_MAX);
     buf_init(&p->request_frame, SIZE_MAX);
 
-    /* An upload that offers or gathers may begin its call later, and so needs a copy of the request. */
+    /* An upload that offers or gathers uses the request later, and so needs a copy. */
     bool offers = false;
     if (request->u.put.offered && rewindable) {
         offers = keep_request(p, request);
@@ -447,6 +434,7 @@ struct client_op *stored_put(struct client *client, struct client_op *parent, co
     put_stash_init(&p->stash, &client->stashes, p->gathers);
     if (offers) {
         p->offers = (struct offer_queue){.upload = &p->op, .name = p->request.u.put.name};
+        begin_call(p, &p->request);
         return &p->op;
     }
 

@@ -19,7 +19,7 @@ struct client_session {
     size_t wire_sent;
     size_t plain_size;                /* of the bytes of conn->out that `wire` holds */
     uint8_t id[IDENTITY_PUBLIC_SIZE]; /* of the node, once it has proved its key */
-    bool for_any, admitted;
+    bool admitted;
 };
 
 /* Queues the knock and the first handshake message. On failure the connection fails. */

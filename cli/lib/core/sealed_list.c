@@ -216,8 +216,7 @@ struct client_op *sealed_list(struct client_op *gate, const struct bucket_key *k
                                               .prefix = client_text_of(l->s.name.stored),
                                               .delimiter = params->delimiter,
                                               .page_size = params->any_one ? params->page_size : 0,
-                                              .old_versions = params->old_versions,
-                                              .end_times = params->end_times};
+                                              .old_versions = params->old_versions};
     if (refusal_of(params)) {
         (void)sealed_fail(&l->s, ERR_ENCRYPTED, refusal_of(params));
     } else {

@@ -111,9 +111,7 @@ static void take_page(struct client_keys *k, bool is_first) {
         request_piece(k, page->summary.trimmed, page->summary.count);
         return;
     }
-    if (message->kind == CLIENT_SPACE_PAGE) {
-        add_to_summary(k, page, is_first);
-    }
+    add_to_summary(k, page, is_first);
     if (page->status == ERR_NOT_FOUND && k->missing == CLIENT_KEYS_NEED_NOTHING && is_first) {
         client_op_finish(&k->op);
         return;

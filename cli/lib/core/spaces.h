@@ -60,7 +60,7 @@ struct client_keys_params {
     uint32_t page_size; /* in keys; 0: the default */
     enum client_keys_missing missing;
     struct client_timeouts timeouts;
-    uint64_t limit; /* in keys; 0: all. Like `options`, it needs FEATURE_SPACE_PAGES. */
+    uint64_t limit; /* in keys; 0: all */
     struct space_options options;
 };
 
@@ -71,7 +71,7 @@ int client_keys_next(struct client_op *op, struct space_row *out);
 /* The latest page's revision and age. It is zeroed before the first page. */
 const struct space_response *client_keys_response(const struct client_op *op);
 /* The latest page, even a failed one, with the first page's `latest` and the sum of all counts. `more` means that rows
- * were left out. NULL unless a page with a summary has arrived. */
+ * were left out. NULL unless a page has arrived. */
 const struct space_response *client_keys_summary(const struct client_op *op);
 
 /* These two read one page, and the three functions above apply to them. */

@@ -83,11 +83,10 @@ static bool may_have_lost_member(const struct client_status *status) {
     return false;
 }
 
-/* `rows` is NULL if the node does not know the request. */
 static void take_facts(struct client_status_op *s, struct rows_reader *rows) {
     struct client_status *status = &s->result;
     s->has_facts = true;
-    if (rows && !read_facts(rows, &status->facts)) {
+    if (!read_facts(rows, &status->facts)) {
         client_op_fail_protocol(&s->op);
     } else if (may_have_lost_member(status)) {
         free(status->members);
@@ -109,8 +108,8 @@ static void status_step(struct client_op *op) {
     }
 
     int rc = client_call_next(s->call, &message, &rows);
-    if (s->result.members && (rc == 0 || rc == ERR_VERSION)) {
-        take_facts(s, rc == 0 ? &rows : NULL);
+    if (rc == 0 && s->result.members) {
+        take_facts(s, &rows);
     } else if (rc == 0) {
         take_members(s, message, &rows);
     } else if (rc < 0) {

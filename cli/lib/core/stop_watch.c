@@ -39,9 +39,9 @@ static void node_found(struct client_stop_watch *w) {
     w->pause_ms = 0;
 }
 
-/* A node of release 0.6.0, or one with too many watches, declines the request but serves all others. */
+/* A node with too many watches declines the request but serves all others. */
 static void call_failed(struct client_stop_watch *w, int status) {
-    if (status == ERR_VERSION || status == ERR_BUSY) {
+    if (status == ERR_BUSY) {
         node_found(w);
         w->search_at_ms = client_now_ms(w->op.client) + DECLINED_PAUSE_MS;
     } else {
@@ -86,7 +86,6 @@ static void stop_watch_step(struct client_op *op) {
     const struct client_call_params params = {.request = &request,
                                               .window = w->is_late ? MULTIPLEX_LATE_NOTICE_WINDOW : 0,
                                               .verb = "watch",
-                                              .optional = true,
                                               .idle_timeout_ms = CLIENT_NEVER};
     (void)client_op_replace(op, &w->call, client_call(op->client, op, &params));
 }

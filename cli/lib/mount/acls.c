@@ -152,10 +152,6 @@ void change_acl_or_xattr_step(struct mount_call *call) {
     if (is_open && !call->request && !call_sync(call, call->file)) {
         return;
     }
-    if (call->request && call->request->status == ERR_INVALID) { /* The swarm lacks FEATURE_FS_ACLS. */
-        call_finish(call, EOPNOTSUPP);
-        return;
-    }
     if (call_get(call, &request)) {
         (void)mount_learn(call->mount, &call->response->inode, 0);
         call_finish(call, 0);

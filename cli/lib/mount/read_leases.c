@@ -4,7 +4,7 @@
 
 #define IDLE_MS 60000   /* without a call; the mount then returns its leases */
 #define QUIET_MS 500    /* without a call; it then returns them at the next recall */
-#define REFUSED_MS 2000 /* until the next poll, as in a swarm before protocol 11 */
+#define REFUSED_MS 2000 /* until the next poll */
 #define HOT_RECALLS 4   /* so many within HOT_MS leave an inode without a lease for the rest of that time */
 #define HOT_MS 1000
 
