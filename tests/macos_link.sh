@@ -5,7 +5,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 shared=$(sh cli/packaging/windows/libraries.sh) # Debian's sources, and the headers that all systems share
-prefix=${XDG_CACHE_HOME:-$HOME/.cache}/shoal/macos-1
+prefix=${XDG_CACHE_HOME:-$HOME/.cache}/shoal/macos-2
 
 describe() { # MODULE [LIBS]
     printf 'Name: %s\nDescription: for macOS\nVersion: %s\nLibs: %s\nCflags: -I%s\n' \
@@ -57,6 +57,8 @@ exports:
 ...
 END
     compile libutf8proc utf8proc utf8proc.c
+    compile libcbor libcbor/src/cbor -DEIGHT_BYTE_SIZE_T "-I$prefix/include" callbacks.c encoding.c streaming.c \
+        internal/encoders.c internal/loaders.c
     compile jansson jansson -DHAVE_CONFIG_H -Iout/include -Iout/private_include "$shared"/src/jansson/src/*.c
     compile libisal libisal -Iinclude crc/crc_base.c crc/crc64_base.c crc/crc_base_aliases.c erasure_code/ec_base.c \
         erasure_code/ec_base_aliases.c

@@ -4,6 +4,13 @@
 
 #include "node/base/cbor_head_internal.h"
 
+/* The callbacks of libcbor 0.9 take another type, which differs from size_t on macOS. */
+#if CBOR_MAJOR_VERSION == 0 && CBOR_MINOR_VERSION < 9
+typedef size_t item_length;
+#else
+typedef uint64_t item_length;
+#endif
+
 size_t cbor_head_encode(enum item_kind kind, uint64_t argument, uint8_t out[CBOR_HEAD_MAX]) {
     switch (kind) {
     case ITEM_UINT:
@@ -47,13 +54,13 @@ static void on_negint32(void *item, uint32_t v) {
 static void on_negint64(void *item, uint64_t v) {
     *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_NEGATIVE, .argument = v};
 }
-static void on_bytes(void *item, cbor_data bytes, size_t size) {
+static void on_bytes(void *item, cbor_data bytes, item_length size) {
     *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_BYTES, .argument = size, .bytes = bytes};
 }
-static void on_text(void *item, cbor_data bytes, size_t size) {
+static void on_text(void *item, cbor_data bytes, item_length size) {
     *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_TEXT, .argument = size, .bytes = bytes};
 }
-static void on_array(void *item, size_t count) {
+static void on_array(void *item, item_length count) {
     *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_ARRAY, .argument = count};
 }
 static void on_bool(void *item, bool v) {

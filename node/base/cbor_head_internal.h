@@ -1,4 +1,4 @@
-/* The head of a CBOR item (RFC 8949 §3). cbor_head.c uses libcbor; a build without it has cbor_head_plain.c. */
+/* The head of a CBOR item (RFC 8949 §3). */
 #ifndef SHOAL_CBOR_HEAD_INTERNAL_H
 #define SHOAL_CBOR_HEAD_INTERNAL_H
 

@@ -114,6 +114,18 @@ step_isal() {
     describe libisal "$version" -lisal
 }
 
+# Shoal uses only the streaming API. CMake generates two of its headers.
+step_cbor() {
+    enter_source libcbor
+    sed -i 's/^project(libcbor)/project(libcbor C)/' CMakeLists.txt # It needs no C++ compiler.
+    CC=$cc cmake -G Ninja -B out -DCMAKE_SYSTEM_NAME=Windows -DWITH_EXAMPLES=OFF
+    mkdir -p "$prefix/include/cbor"
+    cp src/cbor/*.h out/cbor/configuration.h out/src/cbor/cbor_export.h "$prefix/include/cbor"
+    cd src/cbor
+    compile_archive cbor -DEIGHT_BYTE_SIZE_T "-I$prefix/include" callbacks.c encoding.c streaming.c internal/encoders.c internal/loaders.c
+    describe libcbor "$version" -lcbor
+}
+
 step_jansson() {
     enter_source jansson
     cmake_install -DJANSSON_BUILD_DOCS=OFF -DJANSSON_EXAMPLES=OFF -DJANSSON_WITHOUT_TESTS=ON
@@ -160,7 +172,7 @@ cd "$prefix"
 mkdir -p bin include lib/pkgconfig licenses src finished
 exec 9>lock
 flock 9
-for step in runtime dlls headers lists lmdb libuv utf8proc jansson isal zstd cmocka microhttpd; do
+for step in runtime dlls headers lists lmdb libuv utf8proc cbor jansson isal zstd cmocka microhttpd; do
     [ ! -e "finished/$step" ] || continue
     echo "== $step"
     ("step_$step")
