@@ -70,10 +70,7 @@ void hex_encode(const uint8_t *bytes, size_t size, char *out) {
 
 int hex_decode(const char *text, size_t size, uint8_t *out) {
     CHECK(size < SIZE_MAX / 2);
-    size_t digits = 0;
-    while (digits < 2 * size && strchr("0123456789abcdefABCDEF", text[digits]) && text[digits] != '\0') {
-        digits++;
-    }
+    const size_t digits = strspn(text, "0123456789abcdefABCDEF");
     if (digits != 2 * size || text[digits] != '\0') {
         return ERR_INVALID;
     }

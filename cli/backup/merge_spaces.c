@@ -10,6 +10,7 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/base/service_removals.h"
 
 #define KEYS_NAMED_MAX 5 /* of the added keys of a space, in the report */
@@ -21,10 +22,6 @@ struct space_merger {
 };
 
 enum key_state { KEY_ADDED, KEY_SAME, KEY_DIFFERS };
-
-static bool starts_with(const char *text, const char *prefix) {
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 /* The state of running programs means nothing in another history, and the S3 settings have their own steps. */
 bool histories_space_has_data(const char *space) {

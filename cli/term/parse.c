@@ -1,7 +1,9 @@
 /* Parses sizes, rates, durations and counts as people type them. */
 #include "cli/term/parse.h"
 
+#include <errno.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -75,21 +77,13 @@ static void take_blanks(const char **text) {
 
 /* Fails if there is no digit, or if the number exceeds UINT64_MAX. */
 static int take_number(const char **text, uint64_t *ret_number) {
-    const char *at = *text;
-    uint64_t number = 0;
-    for (; *at >= '0' && *at <= '9'; at++) {
-        if (__builtin_mul_overflow(number, 10, &number)) {
-            return ERR_INVALID;
-        }
-        if (__builtin_add_overflow(number, (uint64_t)(*at - '0'), &number)) {
-            return ERR_INVALID;
-        }
-    }
-
-    if (at == *text) {
+    const size_t size = strspn(*text, DIGITS);
+    errno = 0;
+    const uint64_t number = strtoull(*text, NULL, 10);
+    if (size == 0 || errno == ERANGE) {
         return ERR_INVALID;
     }
-    *text = at;
+    *text += size;
     *ret_number = number;
     return 0;
 }

@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/base/s3_config.h"
 #include "node/machine/salvage.h"
 
@@ -41,19 +42,15 @@ static struct rival_file *find_file(const struct rival_files *files, const struc
     return found;
 }
 
-static bool has_prefix(const char *text, const char *prefix) {
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 static bool is_s3_row(const struct salvage_version *file) {
     const char *row = file->name.key;
     if (!file->is_key || !file->is_current) {
         return false;
     }
-    if (has_prefix(row, S3_CONFIG_SPACE "/" S3_BUCKET_ROW)) {
+    if (starts_with(row, S3_CONFIG_SPACE "/" S3_BUCKET_ROW)) {
         return strcmp(strrchr(row, '/') + 1, S3_RECORD_SETTING) != 0;
     }
-    return has_prefix(row, S3_CONFIG_SPACE "/" S3_KEY_ROW);
+    return starts_with(row, S3_CONFIG_SPACE "/" S3_KEY_ROW);
 }
 
 static int insert_file(struct rival_files *files, const struct salvage_version *file, uint64_t sources) {

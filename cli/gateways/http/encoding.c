@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -146,19 +147,12 @@ bool http_parse_query(struct http_arena *arena, const char *text, size_t count_m
 }
 
 bool http_parse_number(const char *text, uint64_t *ret_number) {
-    uint64_t number = 0;
-    if (text[0] == '\0') {
+    if (text[0] == '\0' || text[strspn(text, DIGITS)] != '\0') {
         return false;
     }
-    for (const char *at = text; *at; at++) {
-        if (!isdigit((unsigned char)*at)) {
-            return false;
-        }
-        const uint64_t digit = (uint64_t)(*at - '0');
-        if (number > (INT64_MAX - digit) / 10) {
-            return false;
-        }
-        number = number * 10 + digit;
+    const uint64_t number = strtoull(text, NULL, 10);
+    if (number > INT64_MAX) {
+        return false;
     }
     *ret_number = number;
     return true;
