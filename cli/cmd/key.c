@@ -525,7 +525,8 @@ static int read_secret_key(struct cli_args *args, struct key_command *c) {
         error = errno;
     }
     if (error != 0) {
-        return cli_refuse(args, "key import: cannot read the secret key from standard input: %s", text_strerror(error));
+        return cli_refuse(args, "key import: cannot read the secret key from standard input: %s",
+                          text_strerror(&c->secret_key, error));
     }
 
     text_trim_lines(&c->secret_key);

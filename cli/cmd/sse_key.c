@@ -118,7 +118,7 @@ static int append_line(struct sse_key_command *c, const char *line, int flags) {
 
     int exit_code;
     if (error) {
-        exit_code = report(c, text_strerror(error));
+        exit_code = report(c, text_strerror(&old, error));
     } else {
         exit_code = append_checked(c, fd, &old, line);
     }

@@ -475,7 +475,7 @@ static json_t *load(const char *path) {
     if (error == EFBIG) {
         cli_error("txn: %s: the input exceeds the limit of 8 MiB; split the transaction", path);
     } else if (error != 0) {
-        cli_error("txn: cannot read %s: %s", path, text_strerror(error));
+        cli_error("txn: cannot read %s: %s", path, text_strerror(&text, error));
     } else if (!all) {
         cli_error("txn: %s: invalid JSON in line %d: %s", path, syntax.line,
                   text.size > 0 ? syntax.text : "the input is empty");

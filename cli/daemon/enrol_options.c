@@ -1,6 +1,7 @@
 /* The options with which nodes form a swarm without tickets: the list of peers, the secret, and this node's entry. */
 #include "cli/daemon/enrol_options.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -119,7 +120,11 @@ const char *enrol_read_swarm_secret(struct node_options *o, const char *value) {
 
 const char *enrol_read_swarm_secret_file(struct node_options *o, const char *value) {
     struct text text;
-    if (text_load(value, SECRET_FILE_MAX, &text) != 0) {
+    const int error = text_load(value, SECRET_FILE_MAX, &text);
+    if (error == EILSEQ) {
+        return "this file is not UTF-8; save it as UTF-8";
+    }
+    if (error != 0) {
         return "no swarm secret can be read from this file: check its name and permissions";
     }
     text_trim_lines(&text);

@@ -282,7 +282,7 @@ static bool read_stored(const char *path, const struct sys_file *stored, struct 
     while (size > strlen("TASK") && memcmp(bytes, "TASK", strlen("TASK")) == 0 && bytes[size - 1] == '\0') {
         size--;
     }
-    const int error = text_decode(bytes, size, TEXT_LINES, &text);
+    const int error = text_decode(bytes, size, TEXT_RAW_LINES, &text);
     if (error != 0 || !has_header(&text)) {
         text_release(&text);
         return item_log_refuse(path, "it is another kind of file: a log begins with the header of 'shoal job items'");

@@ -166,7 +166,7 @@ bool job_file_read(const char *path, struct submit_list *words) {
         cause = text_load(path, FILE_SIZE_MAX, &text);
     }
     if (cause != 0) {
-        cli_error("cannot read the job file %s: %s", path, text_strerror(cause));
+        cli_error("cannot read the job file %s: %s", path, text_strerror(&text, cause));
         return false;
     }
 

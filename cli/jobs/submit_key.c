@@ -72,7 +72,7 @@ static bool read_key(int fd, const char *file, struct shoal_job_secret *out) {
     const int error = text_read(fd, FILE_SIZE_MAX, TEXT_LINES, &text);
 
     if (error != 0 || fstat(fd, &st) != 0) {
-        cli_error("cannot read the job key %s: %s", file, text_strerror(error ? error : errno));
+        cli_error("cannot read the job key %s: %s", file, text_strerror(&text, error ? error : errno));
     } else if (!parse_key(text_trim(text.bytes), out)) {
         cli_error("%s is not a job key; give the file that 'shoal job key' has created", file);
     } else if (S_ISREG(st.st_mode) && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {

@@ -10,11 +10,10 @@
 #include "crypto/count_of.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
-#include "node/base/codec.h"
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-static bool add_item(struct task_list *list, const char *text, size_t size, size_t line, bool is_exact,
+static bool add_item(struct task_list *list, const char *text, size_t size, size_t line,
                      char error[TASK_LIST_ERROR_SIZE]) {
     if (list->count == TASK_LIST_ITEMS_MAX) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "it has more than %d items; split it", TASK_LIST_ITEMS_MAX);
@@ -23,11 +22,6 @@ static bool add_item(struct task_list *list, const char *text, size_t size, size
     if (size > TASK_ITEM_MAX) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "line %zu is longer than %d bytes; put one item on each line", line,
                        TASK_ITEM_MAX);
-        return false;
-    }
-    if (!is_exact && !cbor_is_text((const uint8_t *)text, size)) {
-        (void)snprintf(error, TASK_LIST_ERROR_SIZE,
-                       "line %zu is not UTF-8; save the list as UTF-8, or pass exact bytes with --null", line);
         return false;
     }
 
@@ -54,7 +48,7 @@ static bool split(struct task_list *list, size_t total, bool nul_separated, char
         if (item[0] == '\0') {
             continue;
         }
-        if (!add_item(list, item, strlen(item), line, nul_separated, error)) {
+        if (!add_item(list, item, strlen(item), line, error)) {
             return false;
         }
     }
@@ -63,15 +57,15 @@ static bool split(struct task_list *list, size_t total, bool nul_separated, char
 
 bool task_list_read(struct task_list *list, int fd, bool nul_separated, char error[TASK_LIST_ERROR_SIZE]) {
     struct text text;
-    const int cause = text_read(fd, TASK_LIST_BYTES_MAX, nul_separated ? TEXT_EXACT : TEXT_LINES, &text);
+    const int cause = text_read(fd, TASK_LIST_BYTES_MAX, nul_separated ? TEXT_RAW : TEXT_LINES, &text);
     *list = (struct task_list){.text = text.bytes};
     if (cause == EFBIG) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "it is larger than %zu MiB; split it", TASK_LIST_BYTES_MAX >> 20);
         return false;
     }
     if (cause != 0) {
-        (void)snprintf(error, TASK_LIST_ERROR_SIZE, "%s%s", text_strerror(cause),
-                       cause == EILSEQ ? ", or use --null for the output of 'find -print0'" : "");
+        (void)snprintf(error, TASK_LIST_ERROR_SIZE, "%s%s", text_strerror(&text, cause),
+                       cause == EILSEQ ? ", or use --null for exact bytes, as from 'find -print0'" : "");
         return false;
     }
     return split(list, text.size, nul_separated, error);

@@ -48,7 +48,7 @@ bool trust_load(const char *path, bool may_be_empty, struct trust *out) {
     }
 
     if (error != 0) {
-        cli_error("cannot read the trust file %s: %s", path, text_strerror(error));
+        cli_error("cannot read the trust file %s: %s", path, text_strerror(&text, error));
     } else if (problem) {
         cli_error("trust file %s, line %u: %s", path, number, problem);
     } else if (out->count == 0 && !may_be_empty) {

@@ -169,7 +169,7 @@ int credentials_parse(const char *text, const char *source, struct lib_target *o
     int error = text_decode(text, strlen(text), TEXT_LINES, &plain);
     int rc;
     if (error) {
-        rc = lib_set_error(error == ENOMEM ? ERR_NOMEM : ERR_INVALID, "%s: %s", source, text_strerror(error));
+        rc = lib_set_error(error == ENOMEM ? ERR_NOMEM : ERR_INVALID, "%s: %s", source, text_strerror(&plain, error));
     } else {
         rc = parse_text(text_trim(plain.bytes), source, out);
     }

@@ -49,7 +49,7 @@ static int read_key_file(const char *path, struct bucket_key *out, char error[CL
     if (fd < 0 || fstat(fd, &st) != 0) {
         cause = errno;
     } else {
-        cause = text_read(fd, KEY_FILE_MAX, TEXT_EXACT, &text);
+        cause = text_read(fd, KEY_FILE_MAX, TEXT_RAW, &text);
     }
 
     sys_close(fd);
@@ -57,7 +57,7 @@ static int read_key_file(const char *path, struct bucket_key *out, char error[CL
         return ERR_ENCRYPTED;
     }
     if (cause != 0) {
-        (void)snprintf(error, CLIENT_ERROR_MAX, "cannot read %.700s: %s", path, text_strerror(cause));
+        (void)snprintf(error, CLIENT_ERROR_MAX, "cannot read %.700s: %s", path, strerror(cause));
         return cause == ENOMEM ? ERR_NOMEM : ERR_IO;
     }
 

@@ -65,7 +65,7 @@ static int read_text(int fd, const char *path, struct text *out) {
     } else if (error == EILSEQ || error == EFBIG) {
         status = ERR_INVALID;
     }
-    return lib_set_error(status, "cannot read %s: %s", path, text_strerror(error));
+    return lib_set_error(status, "cannot read %s: %s", path, text_strerror(out, error));
 }
 
 int credentials_read_file(const char *path, bool private, struct lib_target *out) {

@@ -132,7 +132,8 @@ int node_config_load(struct node_config *c, const char *path) {
         return too_large(c, path);
     }
     if (error != 0) {
-        return fail(c, status_of_errno(error), "cannot open the configuration file %s: %s", path, text_strerror(error));
+        return fail(c, status_of_errno(error), "cannot open the configuration file %s: %s", path,
+                    text_strerror(&text, error));
     }
     int rc = node_config_parse(c, path, text.bytes, text.size);
     text_release(&text);

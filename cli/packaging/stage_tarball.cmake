@@ -47,8 +47,8 @@ add_libraries(${lib}/glibc ${lib}/glibc libc.so.6 libm.so.6 libresolv.so.2 libpt
               libutil.so.1 libnsl.so.1 libnss_compat.so.2)
 file(GLOB loader ${lib}/glibc/ld*)
 file(RENAME ${loader} ${lib}/glibc/shoal)
-file(COPY ${system}/gconv/UTF-16.so ${system}/gconv/UTF-32.so ${system}/gconv/CP1252.so DESTINATION ${lib}/glibc)
-capture(converters grep -E "UTF-16|UTF-32|CP1252" ${system}/gconv/gconv-modules)
+file(COPY ${system}/gconv/UTF-16.so ${system}/gconv/UTF-32.so DESTINATION ${lib}/glibc)
+capture(converters grep -E "UTF-16|UTF-32" ${system}/gconv/gconv-modules)
 file(WRITE ${lib}/glibc/gconv-modules "${converters}")
 file(COPY /usr/lib/locale/C.utf8/LC_CTYPE DESTINATION ${lib}/glibc/C.utf8)
 

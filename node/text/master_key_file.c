@@ -22,7 +22,7 @@ int master_keys_read(const char *path, struct s3_master_keys *out, char error[S3
     struct text text;
     const int cause = text_load(path, S3_KEY_FILE_MAX, &text);
     if (cause != 0) {
-        (void)snprintf(error, S3_KEYS_ERROR_SIZE, "cannot read the file: %s", text_strerror(cause));
+        (void)snprintf(error, S3_KEYS_ERROR_SIZE, "cannot read the file: %s", text_strerror(&text, cause));
         return cause == ENOMEM ? ERR_NOMEM : ERR_DENIED;
     }
     const bool parsed = s3_master_keys_parse(text.bytes, out, error);

@@ -1,4 +1,4 @@
-/* Reads text files as people save them: in UTF-8, UTF-16 or UTF-32, with byte order marks and any line ends. */
+/* Reads text files as people save them: in UTF-8 or with a byte order mark, and with any line ends. */
 #include "node/text/text.h"
 
 #include <errno.h>
@@ -6,17 +6,20 @@
 #include <iconv.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "crypto/count_of.h"
+#include "node/base/utf8.h"
 #include "node/system/system.h"
 
 #define BOM "\xef\xbb\xbf"
 #define BOM_SIZE (sizeof(BOM) - 1)
 #define CTRL_Z '\x1a'
-#define GROWTH_MAX 3 /* bytes of UTF-8 for one byte of another encoding */
+#define GROWTH_MAX 2         /* bytes of UTF-8 for one byte of UTF-16 or UTF-32 */
+#define NARROW_CRLF "\u0a0d" /* The bytes CR LF give this unassigned character in UTF-16LE. */
 
 void text_release(struct text *t) {
     if (t->bytes) {
@@ -26,112 +29,81 @@ void text_release(struct text *t) {
     *t = (struct text){0};
 }
 
-const char *text_strerror(int error) {
-    if (error != EILSEQ) {
-        return strerror(error);
-    }
-    return "it is not UTF-8 or UTF-16 text; save it as UTF-8";
+const char *text_strerror(const struct text *t, int error) {
+    return error == EILSEQ ? t->cause : strerror(error);
 }
-
-/* ---- encodings --------------------------------------------------------------------------------------------------- */
-
-int text_convert(const char *encoding, const void *bytes, size_t size, struct text *out) {
-    *out = (struct text){0};
-    iconv_t converter = iconv_open("UTF-8", encoding);
-    if ((intptr_t)converter == -1) {
-        return errno == ENOMEM ? ENOMEM : EILSEQ;
-    }
-
-    union {
-        const void *given;
-        char *next; /* iconv does not write to its input */
-    } from = {.given = bytes};
-    size_t capacity = GROWTH_MAX * size, left = capacity;
-    out->bytes = calloc(1, capacity + 1);
-    char *to = out->bytes;
-    int error = 0;
-    if (!to) {
-        error = ENOMEM;
-    } else if (iconv(converter, &from.next, &size, &to, &left) == (size_t)-1) {
-        error = EILSEQ;
-    }
-
-    out->size = capacity - left;
-    iconv_close(converter);
-    if (error != 0) {
-        text_release(out);
-    }
-    return error;
-}
-
-/* The encodings with wide code units. The mark of UTF-32LE starts with that of UTF-16LE, so it comes first. */
-static const struct wide_encoding {
-    char name[sizeof("UTF-32LE")], mark[4];
-    size_t unit_size, low_byte;
-} wide_encodings[] = {{"UTF-32LE", {'\xff', '\xfe', 0, 0}, 4, 0},
-                      {"UTF-32BE", {0, 0, '\xfe', '\xff'}, 4, 3},
-                      {"UTF-16LE", {'\xff', '\xfe'}, 2, 0},
-                      {"UTF-16BE", {'\xfe', '\xff'}, 2, 1}};
-
-/* Returns the character in a code unit, or 0 if it is above U+00FF. */
-static char narrow(const struct wide_encoding *encoding, const char *unit) {
-    for (size_t i = 0; i < encoding->unit_size; i++) {
-        if (i != encoding->low_byte && unit[i] != '\0') {
-            return '\0';
-        }
-    }
-    return unit[encoding->low_byte];
-}
-
-/* Without a mark, only a line end distinguishes wide text from a list of short names that end with NUL. */
-static bool is_encoded_as(const struct wide_encoding *encoding, const char *bytes, size_t size) {
-    if (size < encoding->unit_size) {
-        return false;
-    }
-    if (memcmp(bytes, encoding->mark, encoding->unit_size) == 0) {
-        return true;
-    }
-    if (narrow(encoding, bytes) == '\0') {
-        return false;
-    }
-    for (size_t at = 0; at + encoding->unit_size <= size; at += encoding->unit_size) {
-        if (narrow(encoding, bytes + at) == '\n' || narrow(encoding, bytes + at) == '\r') {
-            return true;
-        }
-    }
-    return false;
-}
-
-static int to_utf8(const char *bytes, size_t size, struct text *out) {
-    for (size_t i = 0; i < COUNT_OF(wide_encodings); i++) {
-        const struct wide_encoding *encoding = &wide_encodings[i];
-        if (is_encoded_as(encoding, bytes, size)) {
-            /* An 8-bit line that "echo >>" has appended would decode as other characters. */
-            bool is_mixed = bytes[size - 1] == '\n' && narrow(encoding, bytes + size - encoding->unit_size) != '\n';
-            if (is_mixed) {
-                return EILSEQ;
-            }
-            return text_convert(encoding->name, bytes, size, out);
-        }
-    }
-
-    out->bytes = calloc(1, size + 1);
-    if (!out->bytes) {
-        return ENOMEM;
-    }
-    if (size > 0) {
-        memcpy(out->bytes, bytes, size);
-        out->size = size;
-    }
-    return 0;
-}
-
-/* ---- lines ------------------------------------------------------------------------------------------------------- */
 
 static void shorten(struct text *t, size_t size) {
     explicit_bzero(t->bytes + size, t->size - size);
     t->size = size;
 }
+
+/* ---- encodings --------------------------------------------------------------------------------------------------- */
+
+/* The mark of UTF-32LE starts with that of UTF-16LE, so it comes first. A mark is one code unit. */
+static const struct wide_encoding {
+    char name[sizeof("UTF-32LE")], mark[4], line_feed[4];
+    size_t unit_size;
+} wide_encodings[] = {{"UTF-32LE", {'\xff', '\xfe', 0, 0}, {'\n', 0, 0, 0}, 4},
+                      {"UTF-32BE", {0, 0, '\xfe', '\xff'}, {0, 0, 0, '\n'}, 4},
+                      {"UTF-16LE", {'\xff', '\xfe'}, {'\n', 0}, 2},
+                      {"UTF-16BE", {'\xfe', '\xff'}, {0, '\n'}, 2}};
+
+static const struct wide_encoding *find_marked_encoding(const char *bytes, size_t size) {
+    for (const struct wide_encoding *e = wide_encodings; e < wide_encodings + COUNT_OF(wide_encodings); e++) {
+        if (size >= e->unit_size && memcmp(bytes, e->mark, e->unit_size) == 0) {
+            return e;
+        }
+    }
+    return NULL;
+}
+
+/* After EILSEQ, `out` has the text before the mistake. */
+static int convert(const struct wide_encoding *encoding, const char *bytes, size_t size, struct text *out) {
+    iconv_t converter = iconv_open("UTF-8", encoding->name);
+    if ((intptr_t)converter == -1) {
+        return errno;
+    }
+
+    union {
+        const char *given;
+        char *next; /* iconv does not write to its input */
+    } from = {.given = bytes};
+    size_t unread = size, unused = GROWTH_MAX * size;
+    char *to = out->bytes;
+    const bool is_valid = iconv(converter, &from.next, &unread, &to, &unused) != (size_t)-1;
+    iconv_close(converter);
+    out->size = (size_t)(to - out->bytes);
+
+    /* An 8-bit line that "echo >>" has appended may be valid UTF-16, but its line end is wrong. */
+    const char *narrow_end = strstr(out->bytes, NARROW_CRLF);
+    if (narrow_end) {
+        shorten(out, (size_t)(narrow_end - out->bytes));
+        return EILSEQ;
+    }
+    const char *last_unit = bytes + size - encoding->unit_size;
+    const bool has_narrow_end =
+        bytes[size - 1] == '\n' && memcmp(last_unit, encoding->line_feed, encoding->unit_size) != 0;
+    return is_valid && !has_narrow_end ? 0 : EILSEQ;
+}
+
+/* Returns the offset of the first byte that the form does not allow, or the size. */
+static size_t find_mistake(const struct text *t, enum text_form form) {
+    if (form == TEXT_RAW) {
+        return t->size;
+    }
+    const size_t end = strlen(t->bytes);
+    if (form == TEXT_RAW_LINES) {
+        return end;
+    }
+    size_t at = 0;
+    for (size_t step = 1; at < end && step > 0; at += step) {
+        step = utf8_size(t->bytes + at, end - at);
+    }
+    return at;
+}
+
+/* ---- lines ------------------------------------------------------------------------------------------------------- */
 
 /* A file that was converted twice has CR CR LF, and one that was joined from several has several marks. In "[\r]",
  * with which gitignore files for macOS match the name "Icon\r", the CR ends no line. */
@@ -162,18 +134,49 @@ static void unify_lines(struct text *t) {
     shorten(t, (size_t)(to - t->bytes));
 }
 
+/* Replaces the text, which ends before its mistake, by the cause. */
+static int refuse(struct text *t, const char *cause) {
+    size_t line = 1;
+    unify_lines(t);
+    for (const char *at = t->bytes; (at = strchr(at, '\n')) != NULL; at++) {
+        line++;
+    }
+    text_release(t);
+    (void)snprintf(t->cause, sizeof(t->cause), "line %zu %s", line, cause);
+    return EILSEQ;
+}
+
 int text_decode(const void *bytes, size_t size, enum text_form form, struct text *out) {
-    *out = (struct text){0};
-    int error = to_utf8(bytes, size, out);
+    const struct wide_encoding *encoding = find_marked_encoding(bytes, size);
+    *out = (struct text){.bytes = calloc(1, (encoding ? GROWTH_MAX * size : size) + 1)};
+    if (!out->bytes) {
+        return ENOMEM;
+    }
+    int error = 0;
+    if (encoding) {
+        error = convert(encoding, bytes, size, out);
+    } else if (size > 0) {
+        memcpy(out->bytes, bytes, size);
+        out->size = size;
+    }
+    if (error == EILSEQ) {
+        return refuse(out, "is not in the encoding of the byte order mark; retype it, and save the file as UTF-8");
+    }
     if (error != 0) {
+        text_release(out);
         return error;
     }
-    if (form == TEXT_LINES && strlen(out->bytes) < out->size) {
-        text_release(out);
-        return EILSEQ;
+
+    const size_t mistake = find_mistake(out, form);
+    if (mistake < out->size) {
+        const bool is_zero = out->bytes[mistake] == '\0';
+        shorten(out, mistake);
+        return refuse(
+            out, is_zero ? "has a zero byte, as in UTF-16 from PowerShell's '>>'; retype it, and save the file as UTF-8"
+                         : "is not UTF-8; save the file as UTF-8");
     }
 
-    if (form == TEXT_LINES) {
+    if (form == TEXT_LINES || form == TEXT_RAW_LINES) {
         unify_lines(out);
     } else if (strncmp(out->bytes, BOM, BOM_SIZE) == 0) {
         memmove(out->bytes, out->bytes + BOM_SIZE, out->size - BOM_SIZE);

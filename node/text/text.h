@@ -1,22 +1,28 @@
-/* Reads text as editors and shells save it: UTF-8, UTF-16 or UTF-32, with or without a byte order mark.
+/* Reads text as editors and shells save it: UTF-8, or UTF-16 or UTF-32 with a byte order mark. Nothing is guessed.
  *
  * The functions return 0 or an errno: EFBIG above the size limit, EILSEQ for content that is not text, ENOMEM, or the
- * error of open(2) or read(2). `out` is empty after a failure. Text may be secret, so memory is wiped when freed. */
+ * error of open(2) or read(2). `out` has no text after a failure. Text may be secret, so memory is wiped when freed. */
 #ifndef SHOAL_CLI_TEXT_H
 #define SHOAL_CLI_TEXT_H
 
 #include <stddef.h>
 
+#define TEXT_CAUSE_SIZE 128
+
 enum text_form {
-    /* LF replaces CRLF and CR. Byte order marks at the start of lines and a final Ctrl-Z are dropped. NUL is EILSEQ. */
+    /* LF replaces CRLF and CR. Byte order marks at the start of lines and a final Ctrl-Z are dropped. */
     TEXT_LINES,
     /* Only the encoding changes, and the first byte order mark is dropped. */
-    TEXT_EXACT
+    TEXT_EXACT,
+    /* These two are the same, but keep bytes that are not UTF-8, as in local names. Only the last accepts NUL. */
+    TEXT_RAW_LINES,
+    TEXT_RAW
 };
 
 struct text {
-    char *bytes; /* owned and terminated; bytes that are not UTF-8 in an 8-bit file are kept */
+    char *bytes; /* owned and terminated */
     size_t size;
+    char cause[TEXT_CAUSE_SIZE]; /* of EILSEQ */
 };
 
 int text_decode(const void *bytes, size_t size, enum text_form form, struct text *out);
@@ -24,11 +30,9 @@ int text_decode(const void *bytes, size_t size, enum text_form form, struct text
 int text_read(int fd, size_t size_max, enum text_form form, struct text *out);
 /* Reads the file at `path` as TEXT_LINES. */
 int text_load(const char *path, size_t size_max, struct text *out);
-/* Converts from an encoding that iconv(3) knows to UTF-8. */
-int text_convert(const char *encoding, const void *bytes, size_t size, struct text *out);
 void text_release(struct text *t);
-/* As strerror(3), with a remedy for EILSEQ. */
-const char *text_strerror(int error);
+/* As strerror(3), but EILSEQ gives the line, the cause and the remedy. Call it before text_release. */
+const char *text_strerror(const struct text *t, int error);
 
 /* Returns the text after any blanks, which include no-break and zero-width spaces. */
 char *text_skip_blanks(char *text);

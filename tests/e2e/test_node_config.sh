@@ -19,7 +19,7 @@ bad_config 'data = here\n' 'node.conf:1: data: expected an absolute path' "a rel
 bad_config 'join = secret\n' 'node.conf:1: join is not allowed in a file' "a ticket in the file"
 bad_config '# comment\r\rzoen = a\r' "node.conf:3: unknown setting 'zoen'" "CR line ends"
 bad_config '\0377\0376z\0000=\0000a\0000' "node.conf:1: unknown setting 'z'" "UTF-16"
-bad_config 'zone = a\0000\0000' 'save it as UTF-8' "binary content"
+bad_config 'zone = a\0000\0000' 'node.conf: line 1 has a zero byte' "binary content"
 refused 2 'at most 16384 bytes' "an endless file" "$SHOAL" node -d "$work/none" --config /dev/zero
 refused 2 'cannot open .*missing' "a missing file" "$SHOAL" node -d "$work/none" --config "$work/missing"
 

@@ -222,9 +222,7 @@ echo draft >a/work/thesis.tmp/draft
 echo own >a/kept/own.part
 printf '/Private\n/kept/own.part\n' >a/.shoal-sync/ignore
 echo :junk >rules
-ln -s ../rules a/.shoalignore
 must sync --two-way --include 1 --exclude /work/thesis.tmp a "$folder"
-warns '.shoalignore is not used: it is a symbolic link'
 holds "an option overrides the rules of the machine" is_not_stored Private/1
 must put rules "$folder.shoalignore"
 must rm -r -f "${folder}kept/"

@@ -52,13 +52,17 @@ echo "$composed" >rules
 restores 0 "$decomposed"
 echo "$decomposed" >rules
 restores 0 "$composed"
-printf 'K\366ln\n' >rules
-restores 0 "$composed"
+printf '# mine\nK\366ln\n' >rules
+restores 2 "$composed"
+says 'rules: line 2 is not UTF-8; save the file as UTF-8'
+{ echo '# mine' && echo secret.env | iconv -t UTF-16LE; } >rules
+restores 2 secret.env
+says 'rules: line 2 has a zero byte'
 ok "filter files are read as people save and type them"
 
 for text in Secret.env secret.env/ -secret.env 'a.env, secret.env' 'secret.env // mine' 'exclude secret.env' \
     --exclude=secret.env "$work/project/secret.env" 'C:\\me\\project\\secret.env' '\0342\0200\0223 secret.env' \
-    '^secret.env$' ': .rsync-filter' '- {{.*env}}' '+ code\n!x' '\0361\0345\0352' 'Secret.env  # mine' '- "Secret.env"' \
+    '^secret.env$' ': .rsync-filter' '- {{.*env}}' '+ code\n!x' '\0357\0277\0275' 'Secret.env  # mine' '- "Secret.env"' \
     glob:secret.env 'sh:**/*.env' '- pp:project/secret.env' '! secret.env' re:secret 'syntax: regexp\nsecret' \
     '.*\\.env$' '.*.env' '\\.env' '.+env' '(?i)SECRET' 'secret.(env|key)' '*.{env}' '*.{key,{pem,env}}' '*.{key,env' \
     'glob:*.{key,env}'; do
@@ -120,6 +124,9 @@ printf 'SHOAL_ACCESS_KEY=admin\nSHOAL_SWARM_SECRET=%064d\n' 0 >home/.env
 printf 'motd="two\nlines"\n export SHOAL_SWARM_SECRET = "%064d" # mine' 0 | in_utf16 >home/edited.env
 { seq -f 'OTHER_%g=value' 1000 && cat home/.env; } >home/long.env
 echo SHOAL_SECRET_KEY=password >home/key.env
+iconv -t UTF-16LE home/key.env >home/unmarked.env
+{ echo A=b && cat home/unmarked.env; } >home/appended.env
+{ printf '# K\366ln\n' && cat home/key.env; } >home/latin1.env
 printf 'SHOAL_KEYS="\nwiki password wiki\n"\n' >home/keys.env
 echo "SHOAL_JOIN='$(cat ticket)'" >home/join.env
 printf 'SHOAL_SECRET_KEY=%s\nSHOAL_SWARM_SECRET=\nSHOAL_KEYS=""\nSHOAL_KEYS=\nSHOAL_SECRET_KEY_FILE=/run/secret\n' "\${THE_KEY}" >home/template

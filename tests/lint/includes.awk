@@ -57,7 +57,7 @@ BEGIN {
     allow("node/recovery", "node/runtime")
     allow("node/uv", "node/runtime node/store node/port node/system")
     allow("node/datadir/import", "node/store node/system dht")
-    allow("node/text", "node/system")
+    allow("node/text", "node/base node/system")
     allow("node/datadir", "node/runtime node/text")
     allow("cli/lib/core", "node/verdict")
     allow("cli/jobs/scheduler", "cli/lib/core")

@@ -262,7 +262,8 @@ static int load_secret(struct cli_args *args, struct serve_settings *s, const ch
     }
     const int error = text_load(path, SECRET_FILE_MAX, &text);
     if (error != 0) {
-        return cli_refuse(args, "serve: cannot read the file that %s_FILE names: %s", name, text_strerror(error));
+        return cli_refuse(args, "serve: cannot read the file that %s_FILE names: %s", name,
+                          text_strerror(&text, error));
     }
     text_trim_lines(&text);
     *value = http_arena_copy(&s->arena, text.bytes, text.size);

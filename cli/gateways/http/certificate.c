@@ -12,11 +12,8 @@
 static bool read_pem(const char *path, struct text *out, char error[HTTP_ERROR_SIZE]) {
     const int cause = text_load(path, PEM_SIZE_MAX, out);
     if (cause != 0) {
-        const char *reason = "it is not in PEM format; convert it with openssl";
-        if (cause != EILSEQ) {
-            reason = strerror(cause);
-        }
-        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot read %.300s: %s", path, reason);
+        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot read %.300s: %s%s", path, text_strerror(out, cause),
+                       cause == EILSEQ ? ", or convert it to PEM format with openssl" : "");
         return false;
     }
     return true;

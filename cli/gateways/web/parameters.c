@@ -99,7 +99,7 @@ bool web_parse_body(struct web_request *r) {
     struct text body;
     const int cause = text_decode(r->body.bytes, r->body.size, TEXT_EXACT, &body);
     if (cause != 0) {
-        web_fail(r, SHOAL_ERR_INVALID, "cannot read the body: %s", text_strerror(cause));
+        web_fail(r, SHOAL_ERR_INVALID, "cannot read the body: %s", text_strerror(&body, cause));
         return false;
     }
 

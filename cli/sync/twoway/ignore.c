@@ -1,6 +1,8 @@
 /* Keeps the filter of a sync current. This machine's file decides first, and then the options. After those, any version
- * of the shared file may ignore a path: the local one, a stored one that has not arrived, and the conflict copies. */
+ * of the shared file may ignore a path: the local one, a stored one that has not arrived, and the conflict copies.
+ * While one of those cannot be used, any path may be private, so only the rules themselves travel. */
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -23,6 +25,7 @@
 #define READ_SIZE 4096
 #define OPEN_FLAGS (O_RDONLY | O_NONBLOCK | O_NOCTTY)
 #define LISTINGS_MAX 4
+#define MISTAKE_SIZE (PATH_MAX + TEXT_CAUSE_SIZE)
 #define CONFLICT_START IGNORE_SHARED_PATH ".conflict-"
 
 /* A filter tells its files apart by these addresses. */
@@ -38,6 +41,8 @@ struct ignore_rules {
     struct filter files[RULE_FILES];
     struct filter exemption; /* The shared file does not ignore itself. */
     struct filter filter;    /* It borrows the rules of the options, and of those. */
+    bool is_unusable[RULE_FILES];
+    char mistake[MISTAKE_SIZE]; /* the first unusable file and its cause; or empty */
 };
 
 void ignore_drop(struct ignore_rules *rules) {
@@ -62,57 +67,102 @@ static void borrow_rules(struct filter *filter, const struct filter *from) {
     filter->count += from->count;
 }
 
-/* This machine's file may protect private files, so its mistakes stop the sync. Any member can write the shared one. */
-static int report_mistake(const struct two_way *sync, enum rule_file file, const char *place, const char *cause) {
-    const char *root = file == RULES_STORED ? sync->params.folder->root : sync->params.directory->root;
+struct rule_text {
+    enum rule_file file;
+    const char *name;
+    const uint8_t *bytes;
+    size_t size;
+    int error; /* why it was not read */
+};
+
+/* `line` is 0 for the whole file. A bad line of a shared file leaves its other lines in use. */
+static void note_mistake(const struct two_way *sync, const struct rule_text *source, size_t line, const char *cause,
+                         struct ignore_rules *rules) {
+    const char *root = source->file == RULES_STORED ? sync->params.folder->root : sync->params.directory->root;
     const char *slash = root[strlen(root) - 1] == '/' ? "" : "/";
-    if (file == RULES_OWN) {
-        cli_error("sync: %s%s%s%s: %s", root, slash, paths[file], place, cause);
-        return CLI_FAILED;
+    char place[sizeof(":") + 3 * sizeof(line)] = "";
+    if (line > 0) {
+        (void)snprintf(place, sizeof(place), ":%zu", line);
     }
-    cli_warning("%s%s%s%s is not used: %s", root, slash, paths[file], place, cause);
-    return CLI_DONE;
+    if (line > 0 && source->file != RULES_OWN) {
+        cli_warning("%s%s%s%s is not used: %s", root, slash, source->name, place, cause);
+        return;
+    }
+    rules->is_unusable[source->file] = true;
+    if (rules->mistake[0] == '\0') {
+        (void)snprintf(rules->mistake, sizeof(rules->mistake), "%s%s%s%s: %s", root, slash, source->name, place, cause);
+    }
 }
 
-static int compile_file(const struct two_way *sync, enum rule_file file, struct ignore_rules *rules) {
-    const struct buf *bytes = &sync->ignore.texts[file];
+static const char *why_unread(int error) {
+    if (error == EFBIG) {
+        return "it is larger than 64 KiB; shorten it";
+    }
+    return error == ELOOP ? "it is a symbolic link; replace it with a file" : strerror(error);
+}
+
+static void compile_text(const struct two_way *sync, const struct rule_text *source, struct ignore_rules *rules) {
+    struct filter *filter = &rules->files[source->file];
     struct filter_file_error refused;
     struct text text;
-    if (bytes->error != 0) {
-        return report_mistake(sync, file, "", "the file is larger than 64 KiB");
+    if (source->error != 0) {
+        note_mistake(sync, source, 0, why_unread(source->error), rules);
+        return;
     }
-    if (file == RULES_SHARED && sync->ignore.shared_error != 0) {
-        const int error = sync->ignore.shared_error;
-        return report_mistake(sync, file, "", error == ELOOP ? "it is a symbolic link" : strerror(error));
+    if (source->size == 0) {
+        return;
     }
-    if (bytes->size == 0) {
-        return CLI_DONE;
-    }
-    const int error = text_decode(bytes->bytes, bytes->size, TEXT_LINES, &text);
+    const int error = text_decode(source->bytes, source->size, TEXT_LINES, &text);
     if (error != 0) {
-        return report_mistake(sync, file, "", text_strerror(error));
+        note_mistake(sync, source, 0, text_strerror(&text, error), rules);
+        return;
     }
-    int exit_code = CLI_DONE;
-    rules->files[file].reads_as_windows = sync->params.options->filter.reads_as_windows;
-    if (!filter_file_add(&rules->files[file], paths[file], text.bytes, &refused)) {
-        char place[sizeof(":") + 3 * sizeof(refused.line)];
-        (void)snprintf(place, sizeof(place), ":%zu", refused.line);
-        exit_code = report_mistake(sync, file, place, refused.cause);
+    filter->reads_as_windows = sync->params.options->filter.reads_as_windows;
+    if (!filter_file_add(filter, paths[source->file], text.bytes, &refused)) {
+        note_mistake(sync, source, refused.line, refused.cause, rules);
     }
     text_release(&text);
-    if (file != RULES_OWN && rules->files[file].count > SHARED_RULES_MAX) {
-        filter_release(&rules->files[file]);
-        return report_mistake(sync, file, "", "it has more than 1,000 patterns");
+    if (source->file != RULES_OWN && filter->count > SHARED_RULES_MAX) {
+        filter_release(filter);
+        note_mistake(sync, source, 0, "it has more than 1,000 patterns; remove some", rules);
     }
-    return exit_code;
+}
+
+static void compile_file(const struct two_way *sync, enum rule_file file, struct ignore_rules *rules) {
+    const struct buf *bytes = &sync->ignore.texts[file];
+    struct rule_text source = {.file = file, .name = paths[file], .bytes = bytes->bytes, .size = bytes->size};
+    if (bytes->error != 0) {
+        source.error = EFBIG;
+    } else if (file == RULES_SHARED) {
+        source.error = sync->ignore.shared_error;
+    }
+    if (file != RULES_CONFLICTING || source.error != 0) {
+        compile_text(sync, &source, rules);
+        return;
+    }
+
+    struct cbor_reader copies;
+    cbor_reader_init(&copies, bytes->bytes, bytes->size);
+    while (copies.offset < copies.size) {
+        size_t name_size;
+        source.name = (const char *)cbor_get_bytes(&copies, SIZE_MAX, &name_size);
+        source.error = (int)cbor_get_uint(&copies, INT_MAX);
+        source.bytes = cbor_get_bytes(&copies, SIZE_MAX, &source.size);
+        CHECK(!copies.error);
+        compile_text(sync, &source, rules);
+    }
 }
 
 static int compile(const struct two_way *sync, struct ignore_rules *rules) {
     const struct filter *options = &sync->params.options->filter;
     size_t count = 0;
     for (enum rule_file file = 0; file < RULE_FILES; file++) {
-        TRY(compile_file(sync, file, rules));
+        compile_file(sync, file, rules);
         count += rules->files[file].count;
+    }
+    if (rules->is_unusable[RULES_OWN]) {
+        cli_error("sync: %s", rules->mistake);
+        return CLI_FAILED;
     }
     if (count > rules->files[RULES_OWN].count) {
         CHECK(filter_add(&rules->exemption, FILTER_INCLUDE, "/" IGNORE_SHARED_PATH, NULL) == 0);
@@ -129,7 +179,7 @@ static int compile(const struct two_way *sync, struct ignore_rules *rules) {
 static uint64_t hash_text(const struct buf *text) {
     struct digest digest;
     if (text->size == 0) {
-        return 0;
+        return text->error != 0;
     }
     digest_of(text->bytes, text->size, &digest);
     return get_u64(digest.bytes) + (text->error != 0);
@@ -199,7 +249,7 @@ static int read_own(struct two_way_pass *pass) {
     return error == 0 ? CLI_DONE : transfer_error(&pass->up, pass->up.from, IGNORE_OWN_PATH, strerror(error));
 }
 
-/* Another member can make a shared file a link, a directory or unreadable. That must stop no sync. */
+/* Another member can make a shared file a link, a directory or unreadable. Its correction must still arrive. */
 static int read_shared(struct two_way_pass *pass, const char *name, struct buf *text, int *ret_error) {
     *ret_error = read_text(safe_open(pass->sync->root, name, OPEN_FLAGS), text);
     if (*ret_error == 0 || *ret_error == ELOOP || *ret_error == EISDIR || *ret_error == EACCES) {
@@ -230,16 +280,28 @@ static bool lists_conflict_copy(const struct two_way_pass *pass) {
     return !pass->up.is_partial || (at < marked->count && starts_with(marked->all[at]->path, CONFLICT_START));
 }
 
+/* Each copy has its own encoding, so they stay apart: as a name, an errno and the content. */
+static int read_conflict_copy(struct two_way_pass *pass, const char *name, struct buf *out) {
+    struct buf text;
+    int error;
+    buf_init(&text, TEXT_SIZE_MAX);
+    const int exit_code = read_shared(pass, name, &text, &error);
+    cbor_put_bytes(out, name, strlen(name) + 1);
+    cbor_put_uint(out, (uint64_t)(text.error != 0 ? EFBIG : error));
+    cbor_put_bytes(out, text.bytes, text.size);
+    buf_release(&text);
+    return exit_code;
+}
+
 /* A rule that has lost a conflict may protect private files, so it holds until a user deletes that copy. */
 static int read_conflict_copies(struct two_way_pass *pass) {
     struct tree_entries names = {0};
     struct buf *text = empty_text(pass->sync, RULES_CONFLICTING);
-    int error = scan_names(pass->sync->root, &names);
+    const int error = scan_names(pass->sync->root, &names);
     int exit_code = error == 0 ? CLI_DONE : transfer_error(&pass->up, pass->up.from, "", strerror(error));
     for (size_t i = 0; i < names.count && exit_code == CLI_DONE; i++) {
         if (starts_with(names.all[i]->path, CONFLICT_START)) {
-            exit_code = read_shared(pass, names.all[i]->path, text, &error);
-            buf_append(text, "\n", 1);
+            exit_code = read_conflict_copy(pass, names.all[i]->path, text);
         }
     }
     entries_release(&names);
@@ -271,6 +333,11 @@ static int read_stored_version(struct two_way_pass *pass) {
         return CLI_DONE;
     }
     if (state->stored_stamp == stamp_of_stored(stamp_of_version(&stored->version))) {
+        return CLI_DONE;
+    }
+    if (stored->size > TEXT_SIZE_MAX) {
+        forget_stored(pass->sync);
+        state->texts[RULES_STORED].error = ERR_TOO_LARGE;
         return CLI_DONE;
     }
     struct stored_record record = {.path = IGNORE_SHARED_PATH, .size_max = TEXT_SIZE_MAX};
@@ -345,6 +412,47 @@ int ignore_list(struct two_way_pass *pass) {
     return CLI_FAILED;
 }
 
+static bool is_paused(const struct two_way_pass *pass) {
+    return pass->rules->mistake[0] != '\0';
+}
+
+void ignore_defer_files(struct two_way_pass *pass) {
+    if (!is_paused(pass)) {
+        return;
+    }
+    EACH_ITEM(item, pass) {
+        const char *path = item_entry(item)->path;
+        const bool has_rules = strcmp(path, IGNORE_SHARED_PATH) == 0 || starts_with(path, CONFLICT_START);
+        if (item->state == ITEM_NEW && !has_rules) {
+            item->state = ITEM_DEFERRED;
+        }
+    }
+}
+
+/* A conflict copy would travel too. */
+void ignore_withhold_mistakes(struct two_way_pass *pass) {
+    if (!is_paused(pass)) {
+        return;
+    }
+    EACH_ITEM(item, pass) {
+        const bool is_copy = starts_with(item_entry(item)->path, CONFLICT_START);
+        const bool spreads = item->step == STEP_PUT || item->step == STEP_SET_ASIDE || item->step == STEP_FETCH_ASIDE;
+        if (item->state == ITEM_OPEN && spreads &&
+            pass->rules->is_unusable[is_copy ? RULES_CONFLICTING : RULES_SHARED]) {
+            item->state = ITEM_DEFERRED;
+        }
+    }
+}
+
+int ignore_report_mistake(const struct two_way_pass *pass) {
+    const char *mistake = pass->sync->ignore.rules->mistake;
+    if (mistake[0] == '\0') {
+        return CLI_DONE;
+    }
+    cli_error("sync: %s; no other file is synced until it is corrected", mistake);
+    return CLI_FAILED;
+}
+
 /* The stored version still counts if the directory has it, but cannot read it. */
 int ignore_review(struct two_way_pass *pass) {
     const uint64_t key = rows_key((struct row_path){IGNORE_SHARED_PATH, false});
@@ -357,6 +465,9 @@ int ignore_review(struct two_way_pass *pass) {
         } else if (step_deletes(item->step) || pass->sync->ignore.shared_error == 0) {
             forget_stored(pass->sync);
         }
+    }
+    if (pass->rules->is_unusable[RULES_CONFLICTING]) {
+        TRY(read_conflict_copies(pass));
     }
     return update(pass, false);
 }

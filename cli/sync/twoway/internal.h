@@ -131,6 +131,10 @@ int home_lock_watcher(struct two_way *sync);
 int ignore_begin(struct two_way_pass *pass);  /* gives it the rules of the local files, and marks the ignored rows */
 int ignore_list(struct two_way_pass *pass);   /* read_listings, until the rules that they reveal are its own */
 int ignore_review(struct two_way_pass *pass); /* After other rules, the pass no longer has its own base. */
+/* While a shared file is unusable, only corrections travel. These follow the listings, each plan and the last step. */
+void ignore_defer_files(struct two_way_pass *pass);
+void ignore_withhold_mistakes(struct two_way_pass *pass);
+int ignore_report_mistake(const struct two_way_pass *pass);
 void ignore_find_junk(struct two_way_pass *pass);
 void ignore_note_kept(const struct two_way_pass *pass); /* after its last plan */
 bool ignore_covers_mark(struct two_way *sync, const char *path);

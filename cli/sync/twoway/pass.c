@@ -246,6 +246,7 @@ int pass_begin(struct two_way_pass *pass) {
     pass->has_steps = sync->root < 0;
     share_listings(pass);
     prepare_items(pass);
+    ignore_defer_files(pass);
     ignore_find_junk(pass);
     merge_mark_heirs(&pass->merge, &sync->heirs);
     pass->generation = sync->generation;
@@ -401,6 +402,7 @@ static int run_batch(struct two_way_pass *pass) {
         return CLI_FAILED;
     }
     merge_plan_files(&pass->merge);
+    ignore_withhold_mistakes(pass);
     merge_plan_directories(&pass->merge);
     return pass->sync->params.options->dry_run ? CLI_DONE : run_steps(pass, false);
 }
@@ -519,6 +521,7 @@ int pass_run_deletions(struct two_way_pass *pass) {
         TRY(run_deletions(pass));
         TRY(ignore_review(pass));
     }
+    TRY(ignore_report_mistake(pass));
     return home_note_allow_empty(pass->sync);
 }
 

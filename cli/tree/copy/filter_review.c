@@ -227,8 +227,8 @@ static const char *why_unreadable(const struct filter_rule *rule, const char *pa
         "^[a-z]{2,}:.*[{]",           /* after a style */
     };
 
-    if (rule->is_undecoded) {
-        return "the line is not valid UTF-8: correct it, and save the file as UTF-8";
+    if (strstr(rule->text, "\ufffd")) {
+        return "an editor has replaced a character that it could not decode: retype that character";
     }
     if (has_any_match(pattern, regular, COUNT_OF(regular))) {
         return "regular expressions and included files are not supported: write a pattern such as *.env";

@@ -57,7 +57,7 @@ static int add_file(struct cli_args *args, struct tree_options *o, const char *p
     int rc = CLI_END;
     if (error != 0) {
         rc = cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path,
-                        error == EFBIG ? "the file is larger than 1 MiB" : text_strerror(error));
+                        error == EFBIG ? "the file is larger than 1 MiB" : text_strerror(&text, error));
     } else if (!filter_file_add(&o->filter, path, text.bytes, &refused)) {
         rc = cli_refuse(args, "%s: %s:%zu: '%.256s': %s", o->command, path, refused.line, refused.text, refused.cause);
     } else if (o->filter.count == before && args->command == &command_rm) {

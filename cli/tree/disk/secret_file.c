@@ -1,6 +1,7 @@
 /* Recognises the files that hold Shoal's own secrets, so that a transfer leaves them out. */
 #include "cli/tree/disk/secret_file.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
@@ -123,6 +124,22 @@ static enum secret_search search_text(char *text) {
     return SECRET_MAY_FOLLOW;
 }
 
+/* Secrets are ASCII, so they remain if UTF-16 loses its zeros and its mark. A run of zeros shows a binary file. */
+static size_t drop_wide_bytes(char *head, size_t size) {
+    static const char zeros[sizeof(uint32_t)] = {0};
+    if (memmem(head, size, zeros, sizeof(zeros))) {
+        return 0;
+    }
+    size_t kept = 0;
+    for (size_t i = 0; i < size; i++) {
+        if (head[i] != '\0' && head[i] != '\xfe' && head[i] != '\xff') {
+            head[kept++] = head[i];
+        }
+    }
+    return kept;
+}
+
+/* A file that Shoal would refuse for its encoding may still hold a secret. */
 static enum secret_search search_head(int fd, size_t size_max) {
     char head[FILE_SIZE_MAX];
     struct text text;
@@ -131,9 +148,12 @@ static enum secret_search search_head(int fd, size_t size_max) {
         return SECRET_ABSENT;
     }
 
-    const int error = text_decode(head, (size_t)size, TEXT_LINES, &text);
+    int error = text_decode(head, (size_t)size, TEXT_RAW_LINES, &text);
+    if (error == EILSEQ) {
+        error = text_decode(head, drop_wide_bytes(head, (size_t)size), TEXT_RAW_LINES, &text);
+    }
     enum secret_search result = SECRET_ABSENT;
-    if (error == 0) {
+    if (error == 0 && text.size > 0) {
         result = search_text(text.bytes);
     }
     explicit_bzero(head, (size_t)size);

@@ -13,12 +13,10 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/clutter.h"
-#include "node/base/codec.h"
 
 #define LINE_SIZE PATH_MAX
 #define READING_SIZE (LINE_SIZE + 16) /* a reading is a few bytes longer than its line at most */
 #define BRACES_MAX 8                  /* groups in one pattern */
-#define REPLACEMENT_CHARACTER "\xef\xbf\xbd"
 
 struct filter_reader {
     struct filter *filter;
@@ -333,18 +331,10 @@ static void add_readings(struct filter_reader *r, const char *line) {
     }
 }
 
-/* A line that is not UTF-8 matches local names with the same bytes, and names in the most common code page. */
 static void add_line(struct filter_reader *r, char *line, size_t number) {
     struct filter *f = r->filter;
-    struct text western = {0};
-    size_t first = f->count;
-    bool is_utf8 = cbor_is_text((const uint8_t *)line, strlen(line));
-
+    const size_t first = f->count;
     add_readings(r, line);
-    if (!is_utf8 && text_convert("WINDOWS-1252", line, strlen(line), &western) == 0) {
-        add_readings(r, western.bytes);
-    }
-    text_release(&western);
     for (size_t i = first; i < f->count; i++) {
         struct filter_rule *rule = &f->rules[i];
         free(rule->text);
@@ -352,7 +342,6 @@ static void add_line(struct filter_reader *r, char *line, size_t number) {
         CHECK(rule->text);
         rule->line = number;
         rule->first_wins = r->has_plus;
-        rule->is_undecoded = !is_utf8 || strstr(line, REPLACEMENT_CHARACTER);
     }
 }
 

@@ -22,14 +22,13 @@ enum filter_verdict { FILTER_TAKEN, FILTER_EXCLUDED, FILTER_UNSELECTED /* no --o
 
 struct filter_rule {
     enum filter_kind kind;
-    char *text;        /* as typed */
-    const char *file;  /* the --exclude-from file, or NULL; its lines are adjacent and share this pointer */
-    size_t line;       /* in the file; the readings of one line are adjacent */
-    bool first_wins;   /* of the file's lines */
-    bool is_undecoded; /* the encoding of the line is unknown */
-    bool is_junk;      /* it is from the line ":junk" */
-    locale_t utf8;     /* in which '?' and brackets match whole characters; 0 if it is not needed or not installed */
-    char *components;  /* `count` terminated patterns, one after another */
+    char *text;       /* as typed */
+    const char *file; /* the --exclude-from file, or NULL; its lines are adjacent and share this pointer */
+    size_t line;      /* in the file; the readings of one line are adjacent */
+    bool first_wins;  /* of the file's lines */
+    bool is_junk;     /* it is from the line ":junk" */
+    locale_t utf8;    /* in which '?' and brackets match whole characters; 0 if it is not needed or not installed */
+    char *components; /* `count` terminated patterns, one after another */
     size_t count;
     bool directories_only;
     _Atomic bool had_effect;     /* set by filter_judge */

@@ -55,7 +55,7 @@ TEST(unreadable_lists_are_refused_with_their_line) {
     (void)state;
     ASSERT_LIST("a\nM\xfcller\n", false, "line 2 is not UTF-8");
     ASSERT_LIST("a\0b\0", false, "--null");
-    ASSERT_LIST("\xff\xfex", false, "not UTF-8");
+    ASSERT_LIST("\xff\xfex", false, "line 1 is not in the encoding");
     memset(long_line, 'x', sizeof(long_line));
     assert_list(long_line, sizeof(long_line), false, "line 1 is longer");
 }

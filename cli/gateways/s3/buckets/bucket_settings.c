@@ -66,7 +66,7 @@ static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum
     if (error == 0) {
         applied = s3_bucket_apply(draft, setting, text.bytes, text.size, why);
     } else {
-        applied = s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(error));
+        applied = s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(&text, error));
     }
     text_release(&text);
     return applied;

@@ -1,6 +1,7 @@
 /* The options of webhooks, and their posts. Each post runs libcurl on a thread of its own. */
 #include "cli/gateways/s3/events/webhook.h"
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,7 +74,7 @@ static const char *read_authorization(const char *path, char out[HEADER_SIZE]) {
     struct text text;
     int error = text_load(path, TOKEN_SIZE_MAX, &text);
     if (error != 0) {
-        return text_strerror(error);
+        return error == EILSEQ ? "it is not UTF-8; save it as UTF-8" : strerror(error);
     }
     text_trim_lines(&text);
     const char *token = text_trim(text.bytes), *end = token;
