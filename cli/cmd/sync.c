@@ -336,6 +336,7 @@ const struct cli_command command_sync = {
         "trashed, unchanged, held, skipped, failed, size, already_stored, sent, conflicts, up_to_date}.\n\n"
         "--two-way ignores the patterns in DIRECTORY/.shoalignore, which travels, and in\n"
         "DIRECTORY/.shoal-sync/ignore, which does not. The line :junk stands for temporary files and clutter.\n"
+        "While a file of patterns is unusable, as in a legacy code page, no other file is synced.\n"
         "A deletion that --allow-empty has confirmed is not held on the other machines.\n\n"
         "A two-way DIRECTORY remembers its folder, and its login or data directory. Without FOLDER, it uses\n"
         "both, unless -d or -s is given. The COMMAND of --notify runs in sh, or in PowerShell on Windows,\n"

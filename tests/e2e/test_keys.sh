@@ -84,9 +84,10 @@ holds "an access key that is no name" '.name == "key-a-b-c"' import password a/b
 for access_key in ab a,b 'a b' "$(printf 'ab\303\251')" "$(printf '%0129d' 0)"; do
     refused 2 "an access key has" "an invalid access key" import password "$access_key"
 done
-for secret in '' 1234567 'two lines\nof text' '\0377password' "$(printf '%0129d' 0)"; do
+for secret in '' 1234567 'two lines\nof text' "$(printf '%0129d' 0)"; do
     refused 2 "a secret key is" "an invalid secret" import "$secret" valid
 done
+refused 2 "line 1 is not UTF-8" "a secret in another encoding" import '\0377password' valid
 refused 2 "standard input" "a secret as an operand" import '' valid password
 ! grep -q password "$work/stderr" "$work/1.log" || fail "an imported secret was printed"
 racers=''
