@@ -221,7 +221,7 @@ struct input_copies input_copies_of(const char *files, const char *input, const 
     char digest[HEX_SIZE(sizeof(pin->digest.bytes))];
     struct input_copies copies;
     hex_encode(pin->digest.bytes, sizeof(pin->digest.bytes), digest);
-    (void)snprintf(copies.name_0_4, sizeof(copies.name_0_4), "%sin/%s%s", files, digest,
+    (void)snprintf(copies.short_name, sizeof(copies.short_name), "%sin/%s%s", files, digest,
                    input_is_directory(input) ? "/" : "");
     if (input_is_directory(input)) { /* two that differ only in modes must not share a copy */
         struct digest whole;

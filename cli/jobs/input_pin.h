@@ -46,13 +46,13 @@ void input_listing_release(struct input_listing *l);
 /* Sets the digests of the members. */
 int input_listing_stat(struct input_listing *l, struct shoal *shoal, char error[INPUT_ERROR_SIZE]);
 /* The `digest` of a directory's pin covers the paths and digests of its files. Its `version` covers the paths and modes
- * of all members; release 0.4.0 leaves that zero, and ignores it. */
+ * of all members; it is zero in a job that release 0.4.0 has stored. */
 struct shoal_job_pin input_listing_pin(const struct input_listing *l);
 
 /* The names under which a service or a periodic job may keep a copy of an input; see node/base/job_copy.h. */
 struct input_copies {
-    char name[2 * SHOAL_NAME_MAX]; /* it may be too long to be stored */
-    char name_0_4[SHOAL_NAME_MAX + 1];
+    char name[2 * SHOAL_NAME_MAX];       /* it may be too long to be stored */
+    char short_name[SHOAL_NAME_MAX + 1]; /* release 0.4.0 has stored all copies under it */
 };
 /* `files` is the prefix of the job's files. */
 struct input_copies input_copies_of(const char *files, const char *input, const struct shoal_job_pin *pin);

@@ -5,31 +5,9 @@
 #include <string.h>
 
 #include "cli/jobs/input_pin.h"
-#include "cli/jobs/settings.h"
 #include "cli/lib/shoal_access.h"
 #include "cli/lib/shoal_encryption.h"
 #include "cli/term/command.h"
-
-static bool offers(const struct shoal_agent_info *agent, const char *feature) {
-    for (shoal_strings at = agent->features; at && *at; at++) {
-        if (strcmp(*at, feature) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Whether an agent of release 0.4.0 may run the job. An empty pool counts, because any agent may join it later. */
-static bool may_have_agent_0_4(struct shoal_op *view) {
-    const struct shoal_agent_info *agent;
-    size_t count = 0;
-    for (; shoal_pool_agent(view, NULL, count, &agent) == 0; count++) {
-        if (!offers(agent, FEATURE_0_5)) {
-            return true;
-        }
-    }
-    return count == 0;
-}
 
 void kept_inputs_init(struct kept_inputs *k, struct shoal_op *view, const char *job, struct shoal_job_pin *pins,
                       size_t count) {
@@ -37,7 +15,7 @@ void kept_inputs_init(struct kept_inputs *k, struct shoal_op *view, const char *
     if (shoal_pool_job(view, job, 0, &old) != 0) {
         old = NULL;
     }
-    *k = (struct kept_inputs){.may_prune = old && !old->updating, .serves_0_4 = may_have_agent_0_4(view)};
+    *k = (struct kept_inputs){.may_prune = old && !old->updating};
     if (!old || !old->spec->pins) {
         return;
     }
@@ -73,7 +51,7 @@ static bool is_copy_of(const char *name, const char *files, const struct shoal_j
         const struct input_copies of_directory = input_copies_of(files, "/", &pins[i]);
         if (strncmp(name, copies.name, strlen(copies.name)) == 0 ||
             strncmp(name, of_directory.name, strlen(copies.name)) == 0 ||
-            strncmp(name, copies.name_0_4, strlen(copies.name_0_4)) == 0) {
+            strncmp(name, copies.short_name, strlen(copies.short_name)) == 0) {
             return true;
         }
     }
@@ -108,18 +86,17 @@ static int copy_input(struct shoal *shoal, const char *name, const char *to, cha
     return rc;
 }
 
-/* The name of release 0.4.0 is shorter, so it also serves an input whose name is too long for the other. */
-static int keep_input(const struct kept_inputs *k, struct shoal *shoal, const char *name, const char *files,
-                      const struct shoal_job_pin *pin, char error[INPUT_ERROR_SIZE]) {
+/* A copy gets the short name only if the other one is too long. */
+static int keep_input(struct shoal *shoal, const char *name, const char *files, const struct shoal_job_pin *pin,
+                      char error[INPUT_ERROR_SIZE]) {
     const struct input_copies copies = input_copies_of(files, name, pin);
     if (shoal_finish(shoal_check_plain(shoal, name)) == SHOAL_ERR_ENCRYPTED) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "its bucket is encrypted");
         return SHOAL_ERR_ENCRYPTED;
     }
     const int rc = copy_input(shoal, name, copies.name, error);
-    const bool is_too_long = rc == SHOAL_ERR_TOO_LARGE || rc == SHOAL_ERR_INVALID;
-    if (is_too_long || (rc == 0 && k->serves_0_4)) {
-        return copy_input(shoal, name, copies.name_0_4, error);
+    if (rc == SHOAL_ERR_TOO_LARGE || rc == SHOAL_ERR_INVALID) {
+        return copy_input(shoal, name, copies.short_name, error);
     }
     return rc;
 }
@@ -130,9 +107,9 @@ void kept_inputs_store(const struct kept_inputs *k, struct shoal *shoal, const s
     for (; spec->inputs && spec->inputs[count]; count++) {
         const char *name = spec->inputs[count];
         char escaped[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
-        int rc = keep_input(k, shoal, name, submission->files, &spec->pins[count], error);
+        int rc = keep_input(shoal, name, submission->files, &spec->pins[count], error);
         if (rc == SHOAL_ERR_NOT_FOUND && input_escaped_name(name, escaped)) {
-            rc = keep_input(k, shoal, escaped, submission->files, &spec->pins[count], error);
+            rc = keep_input(shoal, escaped, submission->files, &spec->pins[count], error);
         }
         if (rc != 0) {
             cli_warning("cannot keep a copy of the input %s: %s; add the job again when that input changes", name,

@@ -8,8 +8,7 @@
 struct kept_inputs {
     struct shoal_job_pin old[SHOAL_JOB_FILES_MAX]; /* of the version that is replaced, for a rollback */
     size_t old_count;
-    bool may_prune;  /* no earlier version can return */
-    bool serves_0_4; /* an agent may know only the names of that release */
+    bool may_prune; /* no earlier version can return */
 };
 
 /* Call it before the submission, with a view of the pool. A pin whose content is unchanged gets its old version, so

@@ -144,9 +144,6 @@ done:
 static bool launch_runner(const struct runners *all, struct runner_handle *h, int directory) {
     static const char *const fifos[] = {SLOT_ORDERS, SLOT_STOP, SLOT_REPORTS};
     char text[NUMBER_SIZE];
-    if (!workspace_guard(all->site)) {
-        return false;
-    }
     for (size_t i = 0; i < COUNT_OF(fifos); i++) {
         if (mkfifoat(directory, fifos[i], 0600) != 0) {
             return false;
@@ -280,7 +277,6 @@ static bool has_cleaned_up(const struct runners *all, const struct runner_handle
 static void runner_exited(struct runners *all, struct runner_handle *h) {
     if (has_cleaned_up(all, h)) {
         handle_free(all, h);
-        (void)workspace_guard(all->site);
         return;
     }
     if (!h->slot->retires) {

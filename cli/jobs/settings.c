@@ -155,7 +155,7 @@ static const char *set_jobs(struct job_settings *s, const char *value) {
     return NULL;
 }
 
-static const char *set_new_flag(struct job_settings *s, const char *value) {
+static const char *set_flag(struct job_settings *s, const char *value) {
     job_settings_need(s, FEATURE_0_4);
     return strcmp(value, "yes") == 0 ? NULL : "expected yes";
 }
@@ -167,7 +167,7 @@ static const char *set_allow_run(struct job_settings *s, const char *value) {
 
 static const char *set_template(struct job_settings *s, const char *value) {
     s->is_template = true;
-    return set_new_flag(s, value);
+    return set_flag(s, value);
 }
 
 static const char *set_stdin(struct job_settings *s, const char *value) {
@@ -190,7 +190,7 @@ static bool apply(struct job_settings *s, const char *setting, char error[JOB_SE
                 {"stdin", set_stdin},
                 {"min-healthy", set_min_healthy},
                 {"jobs", set_jobs},
-                {"halt", set_new_flag},
+                {"halt", set_flag},
                 {"template", set_template},
                 {"allow-run", set_allow_run}};
 

@@ -32,9 +32,11 @@
 #define FEATURE_PIDS_LIMIT "pids-limit"
 #define FEATURE_CREDENTIALS "credentials"
 #define FEATURE_SANDBOX "sandbox"
-#define FEATURE_0_4 "shoal-0.4" /* everything that an agent of release 0.3.0 would misread or ignore */
-#define FEATURE_0_5 "shoal-0.5" /* the same for release 0.4.0 */
-#define FEATURE_0_6 "shoal-0.6" /* the same for release 0.5.0 */
+/* Every agent offers these, because stored jobs need them. A submission names them too: the needs are a part of a job's
+ * identity (jobs_is_same_job), so without them it would replace an equal job. */
+#define FEATURE_0_4 "shoal-0.4"
+#define FEATURE_0_5 "shoal-0.5"
+#define FEATURE_0_6 "shoal-0.6"
 
 struct job_port {
     char name[JOB_PORT_NAME_MAX + 1]; /* as in its environment variable */

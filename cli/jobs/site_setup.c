@@ -203,7 +203,8 @@ static bool separate_jobs(struct site *site) {
     if (site->separates) {
         site->separates = probe(site, false, message);
     }
-    if (!workspace_guard(site)) {
+    /* With namespaces, a job reaches its directory through a mount, so its user needs no other way there. */
+    if (fchmod(site->attempts_fd, site->separates ? 0700 : 0711) != 0) {
         cli_error("agent: cannot change the mode of %s/attempts: %s", site->dir, strerror(errno));
         return false;
     }

@@ -154,8 +154,7 @@ static bool repeats_first_task(const struct submit_args *args, size_t index) {
            !placeholder_find(args->inputs.items[index % args->inputs.count], args->parsed.is_template, NULL);
 }
 
-/* An agent of release 0.4.0 would turn a symbolic link into a file, and omit an empty directory. */
-static bool needs_agent_0_5(const struct input_listing *listing) {
+static bool has_link_or_empty_directory(const struct input_listing *listing) {
     for (size_t i = 0; i < listing->count; i++) {
         const char *path = listing->members[i].path;
         const char *next = i + 1 < listing->count ? listing->members[i + 1].path : "";
@@ -174,7 +173,7 @@ static int pin_directory(struct submit_args *args, struct shoal *shoal, const ch
     if (rc == 0) {
         rc = input_listing_stat(&listing, shoal, error);
     }
-    if (needs_agent_0_5(&listing)) {
+    if (has_link_or_empty_directory(&listing)) {
         job_settings_need(&args->parsed, FEATURE_0_5);
     }
     *out = input_listing_pin(&listing);

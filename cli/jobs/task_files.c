@@ -149,7 +149,7 @@ static int fetch_pinned(struct input_target target, const char *name, const stru
         const struct input_copies copies = input_copies_of(attempt->job_files, name, pin);
         rc = fetch_copy(target, copies.name, pin, error);
         if (is_missing(rc)) {
-            rc = fetch_copy(target, copies.name_0_4, pin, error);
+            rc = fetch_copy(target, copies.short_name, pin, error);
         }
     }
 

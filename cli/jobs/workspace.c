@@ -34,16 +34,10 @@ static int open_directory(int at, const char *name) {
     return openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
-static DIR *open_listing(const struct site *site) {
-    const int fd = open_directory(site->attempts_fd, ".");
-    if (fd < 0) {
-        return NULL;
-    }
-    return fdopendir(fd);
-}
-
 DIR *workspace_list(const struct site *site) {
-    DIR *listing = open_listing(site);
+    const int fd = open_directory(site->attempts_fd, ".");
+    CHECK(fd >= 0);
+    DIR *listing = fdopendir(fd);
     CHECK(listing);
     return listing;
 }
@@ -58,19 +52,6 @@ bool workspace_next(DIR *listing, const struct site *site, struct workspace *out
     }
     closedir(listing);
     return false;
-}
-
-bool workspace_guard(const struct site *site) {
-    DIR *listing = open_listing(site);
-    struct workspace w;
-    if (!listing) {
-        return false;
-    }
-    const bool is_used = workspace_next(listing, site, &w);
-    if (is_used) {
-        closedir(listing);
-    }
-    return fchmod(site->attempts_fd, site->separates && is_used ? 0700 : 0711) == 0;
 }
 
 /* Returns false with errno. */

@@ -29,10 +29,6 @@ void workspace_init(struct workspace *w, const struct site *site, const char *na
 /* Lists the workspaces. workspace_next initializes the next one, or closes the listing and returns false. */
 DIR *workspace_list(const struct site *site);
 bool workspace_next(DIR *listing, const struct site *site, struct workspace *out);
-/* Sets the mode of attempts/. With namespaces, a job reaches its directory through a mount, so no other process of its
- * user needs a way there. Without workspaces it is open, as an agent of release 0.3.0 needs it. Returns false with
- * errno. */
-bool workspace_guard(const struct site *site);
 /* Creates the directory unless it exists, and locks it. Returns false with a message. */
 bool workspace_create(struct workspace *w, char message[JOB_MESSAGE_SIZE]);
 /* Creates the directories and the cgroup of an attempt. Returns false with a message. */

@@ -28,9 +28,6 @@
 #define JOBS_MEMORY_MAX ((uint64_t)1 << 52)
 #define JOBS_DURATION_MAX_MS ((uint64_t)366 * 24 * 3600 * 1000)
 
-/* The feature of agents since release 0.4.0. A job needs it if an older agent would misread or ignore a part of it. */
-#define JOBS_FEATURE_0_4 "shoal-0.4"
-
 /* ---- names and lists of strings ---- */
 
 bool jobs_name_is_valid(const char *name);

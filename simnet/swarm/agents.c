@@ -307,7 +307,6 @@ static void begin_run(struct sim_agent *a) {
     struct jobs_agent_params p = {.pool = SIM_POOL,
                                   .name = name.text,
                                   .record = {.labels = list_of(a->label),
-                                             .features = list_of(JOBS_FEATURE_0_4),
                                              .keys = {a->pool->signer.public_key, IDENTITY_PUBLIC_SIZE},
                                              .capacity.cpu_milli = a->cpu_milli},
                                   .marks = {a->marks.bytes, a->marks.size},

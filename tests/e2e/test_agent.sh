@@ -107,8 +107,8 @@ expect 0 "the tasks of a list" "$SHOAL" run --each list -- sh -c \
 mkdir -m 777 "$shared/kept" && touch "$shared/kept/file"
 expect 0 "a job leaves links, and deep and closed directories" \
     job 'ln -s "$1/kept" link; mkdir -p "$(seq -s / 150)" closed/inner; chmod 0 closed/inner closed .'
-is_clean() { # An agent of release 0.3.0 needs this mode.
-    [ -z "$(ls ant/attempts)" ] && [ "$(stat -c %a ant/attempts)" = 711 ]
+is_clean() {
+    [ -z "$(ls ant/attempts)" ]
 }
 wait_for 30 "the job's directory is removed" is_clean
 [ -e "$shared/kept/file" ] || fail "the agent has removed a file through a link"

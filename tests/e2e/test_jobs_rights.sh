@@ -34,10 +34,16 @@ shoal 1 bucket create hr versions=0 >/dev/null && shoal 1 bucket create disk lay
 store hr/salaries 100
 store disk/staff/ann 20
 store vault/bonus 3
-# Without an agent in the pool, the copies also get the names of release 0.4.0.
 expect 0 "a yearly job" shoal 1 job add pay --cron @yearly --in hr/salaries --in disk/staff/ --out hr/report/ -- \
     sh -c 'cat hr/salaries disk/staff/ann >hr/report/all'
 files=$(shoal 1 ls jobs/default/pay/)
+digest_of() { # NAME
+    shoal 1 stat --json "$1" | jq -r .digest
+}
+# Release 0.4.0 has stored the copies under these names.
+staff=$({ printf 'ann\0' && digest_of disk/staff/ann | tr a-f A-F | basenc -d --base16; } | "$SHOAL" digest - | cut -c 1-64)
+shoal 1 cp hr/salaries "${files}in/$(digest_of hr/salaries)" >/dev/null &&
+    shoal 1 cp disk/staff/ann "${files}in/$staff/ann" >/dev/null || fail "cannot make the copies of release 0.4.0"
 shoal 1 ls -r "$files" >copies
 [ "$(wc -l <copies)" -eq 4 ] || fail "the copies are: $(cat copies)"
 while read -r copy; do
@@ -104,7 +110,7 @@ mkdir -p "$tabbed.d" && echo 8 >"$tabbed" && echo 9 >"$tabbed.d/c" && shoal 1 pu
 expect 0 "inputs whose names 'put' has escaped" shoal 1 run --in "$tabbed" --in "$tabbed.d/" -- cat "$tabbed" "$tabbed.d/c"
 prints '8\n9\n'
 expect 0 "a job that keeps one" shoal 1 job add tab --cron @yearly --in "$tabbed" -- grep 8 "$tabbed"
-shoal 1 kv get jobs/default job/tab/spec | grep -aq 'shoal-0\.6' || fail "an agent of release 0.5.0 may take the job"
+shoal 1 kv get jobs/default job/tab/spec | grep -aq 'shoal-0\.6' || fail "the job's needs differ from those of an equal stored job"
 expect 0 "the removal of the original" shoal 1 rm "$tabbed"
 expect 0 "its run" as boss job run tab --wait 60s
 

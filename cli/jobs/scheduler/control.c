@@ -134,37 +134,21 @@ static void put_request(const struct jobs_control *c, const struct jobs_job *job
     jobs_txn_put(txn, jobs_key(c->name, leaf), &jobs_request_schema, &record, 0);
 }
 
-/* Opens a run of a periodic job outside its schedule. Agents before release 0.4.0 know only scheduled runs, so if such
- * an agent is eligible, the run names a newer one as its preferred agent. */
+/* Opens a run of a periodic job outside its schedule. */
 static void request_run(struct jobs_control *c, const struct jobs_job *job) {
-    struct jobs_task_record run = {.generation = job->job.spec.generation, .exit_status = -1};
+    const struct jobs_task_record run = {.generation = job->job.spec.generation, .exit_status = -1};
     struct jobs_progress progress = job->progress;
-    bool has_agent = false, has_older_agent = false;
+    bool has_agent = false;
     struct jobs_txn txn;
 
     JOBS_EACH(struct jobs_member, member, c->pool.members) {
-        const bool is_eligible = jobs_is_eligible(job, member, NULL);
-        const bool accepts = is_eligible && jobs_strings_contain(member->record.features, JOBS_FEATURE_0_4);
-        if (accepts && (!has_agent || jobs_fits(job, member, NULL))) {
-            memcpy(run.preferred, member->name, sizeof(run.preferred));
-        }
-        has_agent |= accepts;
-        has_older_agent |= is_eligible && !accepts;
+        has_agent |= jobs_is_eligible(job, member, NULL);
     }
     if (job->open > 0 || !has_agent) {
-        const char *cause = "no agent fits";
-        if (job->open > 0) {
-            cause = "its last run has not finished";
-        } else if (has_older_agent) {
-            cause = "that needs an agent of release 0.4.0 or later";
-        }
+        const char *cause = job->open > 0 ? "its last run has not finished" : "no agent fits";
         client_op_fail(&c->op, ERR_PRECONDITION, "cannot run job %s now: %s; see 'shoal job show %s'", c->name, cause,
                        c->name);
         return;
-    }
-
-    if (!has_older_agent) {
-        run.preferred[0] = '\0';
     }
 
     jobs_txn_init(&txn);

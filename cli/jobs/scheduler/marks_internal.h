@@ -25,7 +25,7 @@ struct jobs_marks {
 int jobs_marks_init(struct jobs_marks *marks, struct space_bytes log);
 void jobs_marks_release(struct jobs_marks *marks);
 void jobs_mark_name(const struct jobs_spec *spec, char out[JOBS_NAME_SIZE]);
-/* The second mark of a periodic job. Agents of earlier releases keep it, and ignore it. */
+/* The second mark of a periodic job. */
 void jobs_request_mark_name(const struct jobs_spec *spec, char out[JOBS_NAME_SIZE]);
 /* Finds or creates a mark. Returns NULL, and sets the error of `unsaved`, if memory runs out. */
 struct jobs_mark *jobs_marks_add(struct jobs_marks *marks, const char *name);

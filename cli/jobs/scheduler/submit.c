@@ -107,18 +107,13 @@ static bool is_unchanged(const struct jobs_submit *s, const struct jobs_job *old
     return !old->has_stop && !has_failed_update && jobs_is_same_job(&job, &old->job) && is_own(s, &old->job);
 }
 
-/* Whether the update must prove healthy. That needs an agent with JOBS_FEATURE_0_4, because no older one ends a guarded
- * update. A service that has never worked has nothing to protect. */
+/* Whether the update must prove healthy. A service that has never worked has nothing to protect. */
 static bool needs_guard(const struct jobs_submit *s, const struct jobs_job *old) {
-    bool has_agent = false;
     bool has_worked = jobs_is_updating(old) || jobs_was_rolled_back(old);
-    JOBS_EACH(struct jobs_member, member, s->pool.members) {
-        has_agent |= jobs_strings_contain(member->record.features, JOBS_FEATURE_0_4);
-    }
     JOBS_EACH(struct jobs_task, task, old->tasks) {
         has_worked |= task->record.ready;
     }
-    return s->healthy_ms != 0 && has_agent && has_worked && !old->has_stop;
+    return s->healthy_ms != 0 && has_worked && !old->has_stop;
 }
 
 /* The last good specification is the fallback of an unfinished update, and otherwise the present one. */
