@@ -81,6 +81,7 @@ class Declarations(Case):
     def test_release(self):
         project = tomllib.loads((TOP / "cli/python/pyproject.toml").read_text())["project"]
         self.assertEqual(project["version"], __version__)
+        self.assertEqual(project["version"], _library.RELEASE_MIN)
         self.assertEqual(project["version"], _library.library().shoal_release().decode())
 
 
@@ -94,17 +95,17 @@ class Loading(Case):
 
     def test_old_library(self):
         old = self.folder / "old.so"
-        source = b'const char *shoal_release(void) { return "0.2.10"; }'
+        source = b'const char *shoal_release(void) { return "0.8.10"; }'
         subprocess.run(["cc", "-shared", "-fPIC", "-o", old, "-xc", "-"], input=source, check=True)
         result = python("shoal.connect()", SHOAL_LIBRARY=str(old))
-        self.assertRegex(result.stderr, "LibraryError: .*0.2.10 is too old.*install the package libshoal0")
+        self.assertRegex(result.stderr, "LibraryError: .*0.8.10 is too old.*install the package libshoal0")
 
     def test_function_that_the_library_lacks(self):
         old = self.folder / "old.so"
-        source = b'const char *shoal_release(void) { return "0.3.0"; }'
+        source = b'const char *shoal_release(void) { return "99.0.0"; }'
         subprocess.run(["cc", "-shared", "-fPIC", "-o", old, "-xc", "-"], input=source, check=True)
-        result = python("shoal.generate_bucket_key()", SHOAL_LIBRARY=str(old))
-        self.assertRegex(result.stderr, "LibraryError: .*0.3.0 lacks shoal_bucket_key_generate")
+        result = python("shoal.connect()", SHOAL_LIBRARY=str(old))
+        self.assertRegex(result.stderr, "LibraryError: .*old.so.* shoal_.*install the package libshoal0")
 
     def test_library_beside_the_program(self):
         for name in ("bin", "lib"):

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Self, TypeVar
 
 from . import _abi, _convert
-from ._library import error_of, has_function, library
+from ._library import error_of, library
 from .errors import ClosedError, ShoalError, TimedOutError
 
 T = TypeVar("T")
@@ -40,8 +40,7 @@ class Handle:
         self.lib = library()
         if status := self.lib.shoal_open(options, self.pointer):
             raise error_of(status, self.lib.shoal_error())
-        if has_function("shoal_protect_sse"):  # a system library may be of an earlier release
-            self.lib.shoal_protect_sse(self.pointer, True)
+        self.lib.shoal_protect_sse(self.pointer, True)
 
     @property
     def inherited(self) -> bool:
@@ -145,7 +144,7 @@ class Operation:
         self._pointer: int | None = None
         self._mutex = threading.RLock()
         self._busy = False
-        self._may_warn = has_function("shoal_op_warning")
+        self._may_warn = True
 
     def check(self) -> None:
         self.handle.check()

@@ -13,7 +13,7 @@ from . import _abi
 from .errors import BY_STATUS, LibraryError, ShoalError
 
 SONAME = "libshoal.so.0"
-RELEASE_MIN = "0.3.0"
+RELEASE_MIN = "0.9.0"  # the release of this package, because an earlier library may return shorter structs
 REMEDY = (
     f"install the package libshoal0 {RELEASE_MIN} or later ('cmake --build build/release --target package' in Shoal's "
     f"source builds it), or set SHOAL_LIBRARY to the path of {SONAME}"
@@ -40,10 +40,6 @@ def _numbers(release: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", release)[:3]]
 
 
-def _missing(message: str, *_: object) -> None:
-    raise LibraryError(message)
-
-
 def _bind(path: str) -> ctypes.CDLL:
     lib = ctypes.CDLL(path)
     lib.shoal_release.restype = ctypes.c_char_p
@@ -51,10 +47,8 @@ def _bind(path: str) -> ctypes.CDLL:
     if _numbers(release) < _numbers(RELEASE_MIN):
         raise OSError(f"{path}: release {release} is too old")
     for name, (result, *arguments) in _abi.FUNCTIONS.items():
-        if function := getattr(lib, name, None):
-            function.restype, function.argtypes = result, arguments
-        else:
-            setattr(lib, name, functools.partial(_missing, f"{path}: release {release} lacks {name}; upgrade it"))
+        function = getattr(lib, name)
+        function.restype, function.argtypes = result, arguments
     return lib
 
 
@@ -68,10 +62,6 @@ def library() -> ctypes.CDLL:
         except (OSError, AttributeError) as cause:
             causes.append(str(cause))
     raise LibraryError(f"cannot load libshoal: {'; '.join(causes)}; {REMEDY}")
-
-
-def has_function(name: str) -> bool:
-    return not isinstance(getattr(library(), name), functools.partial)
 
 
 def error_of(status: int, message: bytes) -> ShoalError:

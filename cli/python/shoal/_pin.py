@@ -9,7 +9,7 @@ import tempfile
 
 from ._handle import Operation
 
-PINS_MAX = 256  # of one client, because up to release 0.5.0 a node counts each among its 1,024 requests
+PINS_MAX = 256  # of one client, so that most of a node's pins remain for the others
 MEMORY_MAX = 1024 * 1024
 READ_SIZE = 128 * 1024
 

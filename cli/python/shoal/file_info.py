@@ -8,7 +8,6 @@ from typing import NamedTuple, TypedDict
 
 from . import _abi, _convert
 from ._handle import Operation
-from ._library import has_function
 from .errors import ExistsError, PreconditionError
 
 
@@ -77,8 +76,6 @@ def reporting_existence(if_absent: bool) -> Iterator[None]:
 
 
 def _encryption(file: _abi.File) -> str | None:
-    if not has_function("shoal_upload_append"):  # up to release 0.4.0, the struct ends before these members
-        return None
     if not file.has_sse:
         return "client" if file.is_sealed else None
     if not file.system.details_size:

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from . import _abi, _convert
 from ._handle import Handle
-from ._library import has_function, library
+from ._library import library
 
 
 @dataclass(frozen=True)
@@ -18,7 +18,7 @@ class Reason:
 
 @dataclass(frozen=True)
 class NodeInfo:
-    """`capacity` and `used` are in bytes. `role` is empty if unknown."""
+    """`capacity` and `used` are in bytes."""
 
     number: int
     name: str
@@ -51,21 +51,18 @@ def _texts(*values: bytes | None) -> list[str]:
 
 
 def _copy_node(node: _abi.Node) -> NodeInfo:
-    name, address, zone, state = _texts(node.name, node.address, node.zone, node.state_name)
-    has_role = has_function("shoal_upload_append")  # up to release 0.4.0, the struct ends before this member
-    role = _texts(node.role)[0] if has_role else ""
+    name, address, zone, state, role = _texts(node.name, node.address, node.zone, node.state_name, node.role)
     return NodeInfo(node.number, name, address, zone, state, node.reachable, node.capacity, node.used, role)
 
 
 def _copy_swarm(swarm: _abi.Swarm) -> Status:
-    has_tolerance = has_function("shoal_stale_age")  # the struct of an earlier library is shorter
     return Status(
         health=library().shoal_health_name(swarm.health).decode(),
         reasons=tuple(Reason(*_texts(r.name, r.text, r.remedy)) for r in swarm.reasons[: swarm.reason_count]),
         replicas=swarm.replicas,
         nodes=tuple(_copy_node(node.contents) for node in swarm.nodes[: swarm.node_count]),
-        tolerance=_texts(swarm.tolerance)[0] if has_tolerance else "",
-        spare_nodes=swarm.spare_nodes if has_tolerance else 0,
+        tolerance=_texts(swarm.tolerance)[0],
+        spare_nodes=swarm.spare_nodes,
     )
 
 

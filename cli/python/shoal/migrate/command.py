@@ -74,8 +74,6 @@ class Migration:
         self.target = Server(options.target, options.root, read_only=options.dry_run)
         if self.target.send("GET", "_shoal/health").content != b"ok\n":
             raise MigrationError(f"{options.target} is not a healthy gateway of Shoal; start one with 'shoal s3'")
-        if not self.target.responds_to("minio/health/live"):  # This path is as old as MinIO mode.
-            raise MigrationError(f"{options.target} has no MinIO mode; upgrade Shoal to a release after 0.4.0")
         self.present = self._creation_times()
         created = state.facts("created")
         # The buckets that earlier runs have created and that still exist, with their names in MinIO.

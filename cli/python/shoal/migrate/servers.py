@@ -83,11 +83,6 @@ class Server:
         botocore.auth.S3SigV4Auth(botocore.credentials.Credentials(*self.root), "s3", self._region).add_auth(request)
         return self._http.send(request.prepare())
 
-    def responds_to(self, path: str) -> bool:
-        """Whether an anonymous GET succeeds."""
-        request = botocore.awsrequest.AWSRequest("GET", f"{self.url}/{path}")
-        return bool(self._http.send(request.prepare()).status_code == 200)
-
     def _get_with_retries(self, path: str) -> Any:
         for attempt in range(ATTEMPTS_MAX - 1):
             with contextlib.suppress(*CONNECTION_ERRORS):

@@ -109,7 +109,7 @@ class Bucket:
         self._owner = owner
         if json.loads(shoal(command, "bucket", "stat", "--json", self.new_name))["size_max"]:
             shoal(command, "bucket", "set", self.new_name, "size=0")  # The quota from an earlier run may be too small.
-        # This keeps ACLs without effect also on a gateway that is too old for MinIO mode.
+        # This keeps ACLs without effect also while the bucket is not in MinIO mode.
         block = {"IgnorePublicAcls": True}
         self.target.s3.put_public_access_block(Bucket=self.new_name, PublicAccessBlockConfiguration=block)
         if self._encrypts:
