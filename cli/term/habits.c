@@ -192,25 +192,6 @@ static const struct option_habit options[] = {
     {"drain remove init bucket rm", "-y --yes", "omit it: this command does not prompt"},
 };
 
-/* A new option needs a row if it begins like a released option of its command. */
-static const struct {
-    const char *commands, *words;
-} newer_options[] = {
-    {"ls", "reverse"},
-    {"du", "human-readable"},
-    {"rm", "force verbose"},
-    {"undo", "dry-run"},
-    {"s3", "cors-origin"},
-    {"serve", "s3-cors-origin web-sse-for-clients"},
-    {"web", "sse-for-clients"},
-    {"sync", "hold no-hold two-way restore-held"},
-    {"backup restore", "space bucket-settings lost no-files"},
-    {"drain maintain remove", "host"},
-    {"lost", "record accept"},
-    {"rescue reclaim", "save-to"},
-    {"setup", "disk ssd replace"},
-};
-
 static bool has_word(const char *list, const char *word, size_t word_size) {
     for (size_t size; (size = strcspn(list, " ")) > 0; list += size + strspn(list + size, " ")) {
         if (size == word_size && memcmp(list, word, size) == 0) {
@@ -266,14 +247,4 @@ bool habit_is_default(const char *command, int letter) {
 
 bool habit_needs_dashes(const char *command) {
     return has_word("elect job lock queue run semaphore", command, strlen(command));
-}
-
-bool habit_yields_abbreviations(const char *command, const char *name) {
-    for (size_t i = 0; i < COUNT_OF(newer_options); i++) {
-        if (has_word(newer_options[i].commands, command, strlen(command)) &&
-            has_word(newer_options[i].words, name, strlen(name))) {
-            return true;
-        }
-    }
-    return false;
 }

@@ -1,5 +1,4 @@
-/* Words that users know from coreutils, rsync, the AWS CLI, mc, rclone, systemctl, Docker, Garage and Consul, or from
- * an earlier release. Pure. */
+/* Words that users know from coreutils, rsync, the AWS CLI, mc, rclone, systemctl, Docker, Garage and Consul. Pure. */
 #ifndef SHOAL_HABITS_H
 #define SHOAL_HABITS_H
 
@@ -13,7 +12,5 @@ const char *habit_of_operand(const char *command, const char *operand);
 bool habit_is_default(const char *command, int letter);
 /* Whether the command's operands may be another command, whose options must follow "--". */
 bool habit_needs_dashes(const char *command);
-/* Whether this long option leaves the abbreviations that it shares to the command's older options. */
-bool habit_yields_abbreviations(const char *command, const char *name);
 
 #endif

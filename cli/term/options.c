@@ -290,7 +290,16 @@ static bool runs_command(const struct cli_args *args) {
     return habit_needs_dashes(args->command->name);
 }
 
-static int cli_bad_option(struct cli_args *args, int code) {
+/* Returns the first option, from `option` on, that the text abbreviates, or NULL. */
+static const struct option *find_abbreviated(const struct option *option, const char *text) {
+    const char *typed = text + strlen("--");
+    while (option->name && strncmp(option->name, typed, strcspn(typed, "=")) != 0) {
+        option++;
+    }
+    return option->name ? option : NULL;
+}
+
+static int cli_bad_option(struct cli_args *args, const struct option *table, int code) {
     const char *text = args->argv[optind - 1];
     char letter[3] = {'-', (char)optopt, '\0'};
     /* A short option may be part of a group such as -rx, so report only its letter. */
@@ -303,6 +312,12 @@ static int cli_bad_option(struct cli_args *args, int code) {
     const char *advice = habit_of_option(args->command->name, text);
     if (advice) {
         return cli_refuse(args, "%s: unknown option %s; %s", args->command->name, text, advice);
+    }
+    const struct option *first = optopt == 0 ? find_abbreviated(table, text) : NULL;
+    const struct option *second = first ? find_abbreviated(first + 1, text) : NULL;
+    if (second) {
+        return cli_refuse(args, "%s: option %s is ambiguous; write its full name, such as --%s or --%s",
+                          args->command->name, text, first->name, second->name);
     }
     const char *similar = similar_option(args, text);
     return cli_refuse(args, "%s: unknown option %s%s%s%s", args->command->name, text,
@@ -354,7 +369,7 @@ static int read_option(struct cli_args *args, const struct option *table, int co
         return CLI_STOP;
     }
     if (code < '0' || code > '9') {
-        return cli_bad_option(args, code);
+        return cli_bad_option(args, table, code);
     }
     if (args->negative) {
         return cli_refuse(args, "%s: unexpected argument '%s'", args->command->name, args->argv[optind - 1]);
@@ -365,8 +380,7 @@ static int read_option(struct cli_args *args, const struct option *table, int co
 
 /* The arguments of getopt_long(3). */
 struct getopt_tables {
-    struct option all[CLI_OPTIONS_MAX + COMMON_ROWS];   /* starts with the command's rows */
-    struct option older[CLI_OPTIONS_MAX + COMMON_ROWS]; /* without those that yield their abbreviations */
+    struct option options[CLI_OPTIONS_MAX + COMMON_ROWS]; /* starts with the command's rows */
     char letters[sizeof("-" COMMON_LETTERS DIGIT_LETTERS) + (size_t)2 * CLI_OPTIONS_MAX];
     bool has_recursive;
 };
@@ -378,45 +392,32 @@ static void make_tables(const struct cli_command *command, const struct cli_rows
                                                       {"swarm", required_argument, NULL, 's'},
                                                       {"help", no_argument, NULL, 'h'},
                                                       {0}};
-    size_t older_count = 0;
     char *end = stpcpy(out->letters, mode);
     end = stpcpy(end, command->takes_negative ? COMMON_LETTERS DIGIT_LETTERS : COMMON_LETTERS);
     out->has_recursive = false;
     for (size_t i = 0; i < rows->count; i++) {
         const struct cli_option *option = rows->at[i].option;
-        out->all[i] = (struct option){option->name, option->argument ? required_argument : no_argument, NULL,
-                                      option->letter ? option->letter : FIRST_CODE + (int)i};
-        if (!habit_yields_abbreviations(command->name, option->name)) {
-            out->older[older_count++] = out->all[i];
-        }
+        out->options[i] = (struct option){option->name, option->argument ? required_argument : no_argument, NULL,
+                                          option->letter ? option->letter : FIRST_CODE + (int)i};
         if (option->letter) {
             *end++ = option->letter;
             end = stpcpy(end, option->argument ? ":" : "");
         }
         out->has_recursive |= option->letter == 'r' && strcmp(option->name, "recursive") == 0;
     }
-    memcpy(out->all + rows->count, common, sizeof(common));
-    memcpy(out->older + older_count, common, sizeof(common));
+    memcpy(out->options + rows->count, common, sizeof(common));
 }
 
-/* As getopt_long(3), but it skips the letters of other tools that ask for the default, -R stands for -r, and a newer
- * option makes no abbreviation ambiguous. */
+/* As getopt_long(3), but it skips the letters of other tools that ask for the default, and -R stands for -r. */
 static int next_option(const struct cli_args *args, const struct getopt_tables *tables) {
     int code;
     do {
-        code = getopt_long(args->argc, args->argv, tables->letters, tables->all, NULL);
+        code = getopt_long(args->argc, args->argv, tables->letters, tables->options, NULL);
     } while (code == '?' && habit_is_default(args->command->name, optopt));
-    if (code != '?') {
-        return code;
-    }
-    if (optopt == 'R' && tables->has_recursive) {
+    if (code == '?' && optopt == 'R' && tables->has_recursive) {
         return 'r';
     }
-    if (optopt != 0 || strncmp(args->argv[optind - 1], "--", 2) != 0) {
-        return code;
-    }
-    optind--;
-    return getopt_long(args->argc, args->argv, tables->letters, tables->older, NULL);
+    return code;
 }
 
 int cli_peek_operands(const struct cli_args *args, const char **out) {
@@ -444,8 +445,8 @@ void cli_visit_options(const struct cli_args *args, cli_option_visitor *visit, v
     optind = 0;
     for (int code; (code = next_option(args, &tables)) != -1;) {
         for (size_t i = 0; i < args->rows.count; i++) {
-            if (tables.all[i].val == code) {
-                visit(ctx, tables.all[i].name, tables.all[i].has_arg ? optarg : NULL);
+            if (tables.options[i].val == code) {
+                visit(ctx, tables.options[i].name, tables.options[i].has_arg ? optarg : NULL);
             }
         }
     }
@@ -471,7 +472,7 @@ int cli_parse(struct cli_args *args, void *state) {
     }
 
     for (int code; (code = next_option(args, &tables)) != -1;) {
-        if (read_option(args, tables.all, code, state) == CLI_STOP) {
+        if (read_option(args, tables.options, code, state) == CLI_STOP) {
             return CLI_STOP;
         }
     }

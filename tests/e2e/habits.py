@@ -551,34 +551,27 @@ class Habits(InDirectory):
         self.assertIn("shoal du", typed("shoal ls " + words, 2))
         self.assertEqual(piped("shoal du " + words), piped("shoal du summed/"))
 
-    def test_released_abbreviations(self):
+    def test_no_new_option_abbreviates_a_released_one(self):
         releases = TESTS.glob("compat/*/options.txt")
         rows = {row for path in releases for row in path.read_text().splitlines()}
         for row in sorted(rows):
             command, *names = row.split()
             released = {*names, "data", "swarm", "help"}
-            added = (
-                set(
-                    re.findall(
-                        r"^  (?:-\w, )?--(\S+)",
-                        piped("shoal help " + command)[0],
-                        re.MULTILINE,
-                    )
-                )
-                - released
-            )
-            for short in {
-                name[: size + 1] for name in added for size in range(len(name))
-            }:
-                meant = [name for name in released if name.startswith(short)]
-                if len(meant) == 1:
-                    with self.subTest(f"{command} --{short}"):
-                        self.assertNotIn(short, added)
-                        rest = "--no-such-option --no-such-option; echo $?"
-                        self.assertEqual(
-                            piped(f"shoal {command} x --{short} {rest}"),
-                            piped(f"shoal {command} x --{meant[0]} {rest}"),
-                        )
+            usage = piped("shoal help " + command)[0]
+            listed = re.findall(r"^  (?:-\w, )?--(\S+)", usage, re.MULTILINE)
+            for added in set(listed) - released:
+                meant = [name for name in released if name.startswith(added)]
+                self.assertNotEqual(len(meant), 1, f"{command} --{added}: {meant}")
+
+    def test_an_ambiguous_abbreviation_is_refused(self):
+        piped("shoal put a.txt abbreviated/")
+        self.assertRegex(
+            typed("shoal ls --re abbreviated/", 2),
+            "--re is ambiguous.* --recursive or --reverse",
+        )
+        self.assertEqual(
+            piped("shoal ls --rec abbreviated/"), piped("shoal ls -r abbreviated/")
+        )
 
 
 class OtherTools(InDirectory):
