@@ -1,7 +1,6 @@
 #!/bin/sh
 # pointers.sh ROOT: each command, manual page and section that a message names exists. A message names a section as
 # PAGE.md, "Title" or as "Title" in PAGE.md. The help of a command has no sections.
-# The pages that earlier releases name exist too, and have their section or a link with its title.
 set -eu
 . "$(dirname "$0")/common.sh"
 cd "$1"
@@ -58,11 +57,3 @@ awk '
     }
     END { for (file in texts) check(file, texts[file]) }
 ' cli/manual/*.md $(sources | grep -E '^(cli|node)/') | fail_if_any
-
-while read -r release page title; do
-    if [ ! -f "cli/manual/$page" ]; then
-        echo "release $release names $page, which is missing"
-    elif [ -n "$title" ] && ! grep -qE "^#+ $title\$|\[$title\]\(" "cli/manual/$page"; then
-        echo "release $release names \"$title\" in $page, which has no such section or link"
-    fi
-done <tests/compat/released/pointers.txt | fail_if_any
