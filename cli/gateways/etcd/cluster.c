@@ -75,8 +75,7 @@ void etcd_serve_members(struct etcd_request *request) {
 
 /* ---- status ------------------------------------------------------------------------------------------------------ */
 
-/* Before protocol 12 the request fails, so that these gateways report the same term as those of earlier releases.
- * Patroni avoids a member whose term is below one that it has seen. */
+/* The term never falls, because Patroni avoids a member whose term is below one that it has seen. */
 static void term_ready(struct shoal_op *op, void *ctx) {
     struct etcd_gateway *gateway = ctx;
     uint64_t term;

@@ -38,8 +38,6 @@
     X(UNKNOWN_SERVICE, NOT_FOUND, "unknown service")                                                                   \
     X(NAME_TOO_LONG, INVALID_ARGUMENT, "shoal: a lock's name has at most 300 bytes of text, or 140 other bytes")       \
     X(CUT_OFF, UNAVAILABLE, "shoal: the gateway cannot reach its space; retry, or use another gateway")                \
-    X(KEY_TOO_LONG, INVALID_ARGUMENT, "shoal: a key of this length needs protocol 12; see 'shoal upgrade'")            \
-    X(RANGE_COMPARISON, UNIMPLEMENTED, "shoal: a comparison with a range_end needs protocol 12; see 'shoal upgrade'")  \
     X(EDGE_TOO_LARGE, RESOURCE_EXHAUSTED, "shoal: over 500 long keys begin like a bound; delete them in batches")      \
     X(ALARM_CHANGE, UNIMPLEMENTED, "shoal: the gateway has no alarms to activate")                                     \
     X(AUTH_CHANGE, UNIMPLEMENTED, "shoal: the gateway has no users or roles; limit its clients with --client-ca")      \

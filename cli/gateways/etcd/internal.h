@@ -35,7 +35,6 @@ struct etcd_gateway {
     size_t op_count;      /* of all tasks */
     size_t request_count; /* unary ones in progress */
     size_t renewal_count; /* of leases, in progress */
-    bool has_logged_old_protocol;
     struct gateway_stop stop;
     struct last_node last_node;
     LIST_HEAD(, etcd_stream) streams;

@@ -22,7 +22,7 @@ struct etcd_membership {
     int status;
     struct etcd_commit commit;
     enum etcd_error logged;
-    bool is_leaving, has_logged_low_revisions;
+    bool is_leaving;
     etcd_step *settled; /* is called after the first attempt, and then NULL */
 };
 
@@ -126,19 +126,8 @@ static void register_or_renew(struct etcd_membership *membership) {
     etcd_await(&membership->task, op, SHOAL_ERR_EXPIRED, &membership->status, lease_renewed, membership);
 }
 
-static void revisions_raised(void *ctx) {
-    struct etcd_membership *membership = ctx;
-    if (membership->status == 0) {
-        start_registration(membership); /* This write takes the space to a high revision. */
-        return;
-    }
-    if (!membership->has_logged_low_revisions && membership->task.gateway->revision < SHOAL_RAISED_REVISION) {
-        cli_error("etcd: space %s has low revisions, which would stall the clients of an etcd that you copy in; "
-                  "upgrade all nodes to protocol 12 first",
-                  membership->task.gateway->space);
-        membership->has_logged_low_revisions = true;
-    }
-    register_or_renew(membership);
+static void revisions_raised(void *membership) {
+    start_registration(membership); /* This write takes the space to a high revision. */
 }
 
 /* Clients that move here from an etcd ignore all changes until the revision passes the last one that they saw there. */
@@ -150,7 +139,7 @@ static void attempt_due(uv_timer_t *timer) {
         return;
     }
     struct shoal_op *op = shoal_space_raise(gateway->shoal, gateway->space);
-    etcd_await(&membership->task, op, SHOAL_ERR_VERSION, &membership->status, revisions_raised, membership);
+    etcd_await(&membership->task, op, 0, &membership->status, revisions_raised, membership);
 }
 
 struct etcd_membership *etcd_membership_open(struct etcd_gateway *gateway, etcd_step *settled) {

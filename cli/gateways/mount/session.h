@@ -14,7 +14,7 @@ struct mount_params {
     const char *metrics_listen; /* HOST:PORT, or NULL */
     const char *notice;         /* printed and logged once it is mounted; may be NULL */
     bool is_flat, read_only, foreground, no_acls;
-    bool is_reader; /* it is read-only, and the swarm has locks for such a mount */
+    bool is_reader; /* it is read-only, and takes its locks in the swarm */
 };
 
 /* Returns an exit code when the file system has been unmounted. Unless `foreground` is set, the process exits once it

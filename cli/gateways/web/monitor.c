@@ -129,7 +129,7 @@ static void confirm(struct web_monitor *m) {
     m->reading.confirmed_at_ms = now_ms;
     m->reading.error = NULL;
     m->reading.repair_eta_ms = eta_update(&m->eta, now_ms, m->reading.swarm->arcs_under_replicated);
-    if (m->reading.swarm->repair_left_bytes > 0) { /* Nodes of release 0.5.0 report only arcs. */
+    if (m->reading.swarm->repair_left_bytes > 0) { /* Arcs without file data have no bytes to repair. */
         m->reading.repair_eta_ms = m->reading.swarm->repair_left_ms;
     }
     m->reading.repair_total = m->eta.most;

@@ -40,7 +40,7 @@ static void put_status(struct web_request *r, const struct web_reading *reading)
 static void put_capacity(struct json_writer *writer, const struct shoal_swarm *swarm) {
     uint64_t total = 0, used = 0;
     for (size_t i = 0; i < swarm->node_count; i++) {
-        const bool is_witness = swarm->nodes[i]->role && strcmp(swarm->nodes[i]->role, "witness") == 0;
+        const bool is_witness = strcmp(swarm->nodes[i]->role, "witness") == 0;
         if (swarm->nodes[i]->reachable && swarm->nodes[i]->state != SHOAL_NODE_GONE && !is_witness) {
             total += swarm->nodes[i]->capacity;
             used += swarm->nodes[i]->used;

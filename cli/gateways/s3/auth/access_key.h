@@ -9,8 +9,7 @@
 #include "node/base/s3_config.h"
 
 /* Only admins can use spaces that begin with "s3-system/" (node/service/rights.c). */
-/* Each is followed by the key's name. Release 0.3.0 ignores a key whose record has an unknown member, so the creator
- * has a row of its own. The node logs the changes of keys (node/service/audit.c). */
+/* Each is followed by the key's name. The node logs the changes of keys (node/service/audit.c). */
 #define S3_KEY_CREATOR_ROW "key-creator/" /* the access key, and then the creator */
 #define S3_KEY_CHANGE_ROW "change/"       /* a summary of the latest change, for the audit event */
 /* Every import changes this row, so that two of them cannot store one access key under two names. */
@@ -21,7 +20,7 @@
 
 #define S3_USER_MAX 64        /* bytes of a key's name, which is also its canonical user ID */
 #define S3_SWARM_USER "shoal" /* owns the buckets that no key has created */
-/* The least sizes are MinIO's. Release 0.3.0 ignores a key unless its sizes are 20 and 40, as those of a new key. */
+/* The least sizes are MinIO's. */
 #define S3_ACCESS_KEY_MIN 3
 #define S3_ACCESS_KEY_MAX 128
 #define S3_SECRET_KEY_MIN 8

@@ -180,7 +180,7 @@ bool s3_key_note_creator(json_t *creators, const struct shoal_key *row) {
     return !http_starts_with(row->key, S3_KEY_ROW);
 }
 
-/* An earlier release can replace a key and leave the row of its creator, so the access key links the two. */
+/* An earlier release may have replaced a key and left the row of its creator, so the access key links the two. */
 const char *s3_key_creator(const json_t *creators, const struct s3_key *key) {
     const char *value = json_string_value(json_object_get(creators, key->name));
     return value && http_starts_with(value, key->access_key) ? value + strlen(key->access_key) : NULL;

@@ -54,7 +54,7 @@ void s3_get_setting(struct s3_request *r) {
     s3_send_bytes(r, 200, document, strlen(document));
 }
 
-/* A policy is stored as UTF-8 without a byte order mark, which gateways of every release can read. */
+/* A policy is stored as UTF-8 without a byte order mark. */
 static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum s3_setting setting,
                        struct s3_refusal *why) {
     if (!is_policy(setting)) {

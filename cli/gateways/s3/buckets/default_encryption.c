@@ -13,7 +13,6 @@
 #define TICK_MS 1000
 #define RETRY_MS 5000
 #define REPEAT_MS 2000
-#define MODE_PROTOCOL 11 /* the first version whose records have the mode */
 
 static struct shoal_op *set_mode(struct shoal *shoal, const char *bucket, uint64_t created_ms, enum shoal_sse sse) {
     return shoal_bucket_update(shoal, bucket,
@@ -29,7 +28,7 @@ static void store_row(struct s3_request *r) {
 
 /* A removal has taken the row with it, which the cache must have seen before the response. */
 static void mode_stored(struct s3_request *r, struct shoal_op *op, int status) {
-    if (status == 0 || status == SHOAL_ERR_VERSION) {
+    if (status == 0) {
         s3_refresh_config(r, store_row);
     } else {
         s3_fail_op(r, op, status);
@@ -106,9 +105,6 @@ static void next_bucket(struct s3_default_migration *m, int status) {
     }
     shoal_op_free(m->op);
     m->op = NULL;
-    if (status == SHOAL_ERR_VERSION) {
-        return;
-    }
     if (s3_config_next_with(m->config, S3_SETTING_ENCRYPTION, m->bucket)) {
         start_op(m, shoal_bucket_key_id(m->shoal, m->bucket), old_mode_read);
     }
@@ -160,17 +156,6 @@ static void old_mode_read(struct shoal_op *op, void *ctx) {
     start_op(m, shoal_bucket_head(m->shoal, m->bucket), date_read);
 }
 
-/* Before an upgrade is finalized, each attempt would add a refusal to the audit log. */
-static void protocol_read(struct shoal_op *op, void *ctx) {
-    const struct shoal_upgrade *swarm;
-    const int rc = shoal_upgrade_result(op, &swarm);
-    if (rc == 0 && swarm->active < MODE_PROTOCOL) {
-        next_bucket(ctx, SHOAL_ERR_VERSION);
-    } else if (rc != SHOAL_PENDING) {
-        next_bucket(ctx, 0);
-    }
-}
-
 static void tick(uv_timer_t *timer) {
     struct s3_default_migration *m = timer->data;
     const uint64_t changes = s3_config_changes_of(m->config, S3_SETTING_ENCRYPTION);
@@ -182,9 +167,7 @@ static void tick(uv_timer_t *timer) {
     m->changes = changes;
     m->retry_at_ms = UINT64_MAX;
     m->bucket[0] = '\0';
-    if (s3_config_next_with(m->config, S3_SETTING_ENCRYPTION, (char[SHOAL_BUCKET_MAX + 1]){""})) {
-        start_op(m, shoal_upgrade(m->shoal, SHOAL_UPGRADE_SHOW), protocol_read);
-    }
+    next_bucket(m, 0);
 }
 
 struct s3_default_migration *s3_default_migration_open(struct shoal *shoal, struct s3_config *config, uv_loop_t *loop) {

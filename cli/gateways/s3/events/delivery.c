@@ -18,7 +18,6 @@
 #define RETRY_MIN_MS 1000
 #define RETRY_MAX_MS 30000
 #define LOG_EVERY_MS 60000
-#define FILTER_RETRY_MS 600000
 #define SENDERS 16 /* for each webhook */
 
 struct event_lane {
@@ -44,9 +43,8 @@ struct subscription {
     size_t lane_count;
     uint64_t trimmed[SHOAL_FEED_PARTITIONS], counts[SHOAL_FEED_PARTITIONS];
     bool needs_start;
-    uint64_t filter_due_ms; /* UINT64_MAX once this gateway has set the filter */
-    struct shoal_op *op;    /* starts or stops the feed, or removes the row */
-    uint64_t due_ms;        /* of such an operation */
+    struct shoal_op *op; /* starts or stops the feed, or removes the row */
+    uint64_t due_ms;     /* of such an operation */
     UT_hash_handle hh;
 };
 
@@ -281,21 +279,10 @@ static void change_done(struct shoal_op *op, void *ctx) {
     }
 }
 
-/* Before protocol 13, a feed can start only without a filter. */
-static void filter_set(struct shoal_op *op, void *ctx) {
+static void feed_started(struct shoal_op *op, void *ctx) {
     struct subscription *subscription = ctx;
-    const int rc = shoal_wait(op);
-    if (rc == SHOAL_PENDING) {
-        return;
-    }
-    const uint64_t retry_ms = rc == SHOAL_ERR_VERSION ? FILTER_RETRY_MS : RETRY_MIN_MS;
-    subscription->filter_due_ms = rc == 0 ? UINT64_MAX : shoal_now_ms() + retry_ms;
+    subscription->needs_start = shoal_wait(op) != 0;
     change_done(op, subscription);
-    if (rc == SHOAL_ERR_VERSION && subscription->needs_start) {
-        subscription->op =
-            follow(shoal_feed_start(subscription->delivery->shoal, &subscription->feed), change_done, subscription);
-    }
-    subscription->needs_start = false;
 }
 
 static void feed_stopped(struct shoal_op *op, void *ctx) {
@@ -326,11 +313,11 @@ static void maintain(struct subscription *subscription) {
     if (is_over(subscription)) {
         subscription->op =
             follow(shoal_feed_stop(subscription->delivery->shoal, &subscription->feed), feed_stopped, subscription);
-    } else if (subscription->needs_start || shoal_now_ms() >= subscription->filter_due_ms) {
+    } else if (subscription->needs_start) {
         const struct s3_event_rules *rules = &subscription->rules;
         subscription->op = follow(
             shoal_feed_start_filtered(subscription->delivery->shoal, &subscription->feed, rules->filter, rules->count),
-            filter_set, subscription);
+            feed_started, subscription);
     }
 }
 
@@ -421,7 +408,7 @@ static struct subscription *subscription_new(struct s3_delivery *d, const struct
                                              const struct subscription *old) {
     struct http_arena arena = {0};
     struct subscription *subscription = http_arena_alloc(&arena, sizeof(*subscription));
-    *subscription = (struct subscription){.arena = arena, .delivery = d};
+    *subscription = (struct subscription){.arena = arena, .delivery = d, .needs_start = true};
     if (!read_row(subscription, row)) {
         cli_error("s3: bucket %s: cannot read its notification rules; put them again, or upgrade this gateway",
                   subscription->feed.bucket);

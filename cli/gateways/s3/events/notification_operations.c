@@ -46,16 +46,6 @@ static void feed_changed(struct s3_request *r, struct shoal_op *op, int status) 
     }
 }
 
-/* Before protocol 13, a feed records all changes. The notifier sets the filter after the upgrade. */
-static void filter_set(struct s3_request *r, struct shoal_op *op, int status) {
-    const struct rules_change *c = r->state;
-    if (status == SHOAL_ERR_VERSION) {
-        s3_await(r, shoal_feed_start(r->shoal, &c->feed), feed_changed);
-    } else {
-        feed_changed(r, op, status);
-    }
-}
-
 static void row_stored(struct s3_request *r, struct shoal_op *op, int status) {
     struct rules_change *c = r->state;
     const struct shoal_txn_result *result;
@@ -69,7 +59,7 @@ static void row_stored(struct s3_request *r, struct shoal_op *op, int status) {
     } else {
         c->feed.serial = result->revision;
         if (c->rules.count > 0) {
-            s3_await(r, shoal_feed_start_filtered(r->shoal, &c->feed, c->rules.filter, c->rules.count), filter_set);
+            s3_await(r, shoal_feed_start_filtered(r->shoal, &c->feed, c->rules.filter, c->rules.count), feed_changed);
         } else {
             s3_await(r, shoal_feed_stop(r->shoal, &c->feed), feed_changed);
         }
@@ -85,17 +75,7 @@ static void store_row(struct s3_request *r) {
     s3_await(r, shoal_txn(r->shoal, S3_CONFIG_SPACE, steps, c->rules.count > 0 ? 1 : 2, NULL), row_stored);
 }
 
-/* The read shows whether the swarm has feeds, so that no rules are stored before an upgrade is finalized. */
-static void feed_probed(struct s3_request *r, struct shoal_op *op, int status) {
-    if (status < 0 && status != SHOAL_ERR_NOT_FOUND && status != SHOAL_ERR_STALE) {
-        s3_fail_op(r, op, status);
-    } else {
-        store_row(r);
-    }
-}
-
 static void layout_probed(struct s3_request *r, struct shoal_op *op, int status) {
-    const struct rules_change *c = r->state;
     bool is_fs;
     status = fs_probe_result(op, &is_fs);
     if (status != 0) {
@@ -103,7 +83,7 @@ static void layout_probed(struct s3_request *r, struct shoal_op *op, int status)
     } else if (is_fs) {
         s3_failf(r, S3_NotImplemented, "A bucket with the layout fs has no notifications; use one without layout=fs.");
     } else {
-        s3_await(r, shoal_feed_read(r->shoal, &c->feed, 0, UINT64_MAX), feed_probed);
+        store_row(r);
     }
 }
 
