@@ -83,13 +83,12 @@ static int change_keys(struct shoal *shoal, struct catalog *catalog, const char 
     return rc;
 }
 
-/* The history of a restore shows states that the space never had, such as a large value of etcd without its parts.
- * A swarm cannot drop it before protocol version 11. */
+/* The history of a restore shows states that the space never had, such as a large value of etcd without its parts. */
 static int drop_history(struct shoal *shoal, const char *name) {
     const struct shoal_space *space;
     struct shoal_op *op = shoal_space_stat(shoal, name);
     const int status = shoal_space_next(op, &space);
-    int rc = cli_report(op, status == SHOAL_ERR_VERSION ? 0 : status);
+    int rc = cli_report(op, status);
     if (status == 0 && space->oldest_revision < space->revision) {
         rc = cli_finish(shoal_space_compact(shoal, name, space->revision));
     }
@@ -112,10 +111,10 @@ int load_space(struct shoal *shoal, struct catalog *catalog, const char *name) {
     const struct shoal_space_options settings = saved_settings(catalog, name);
     TRY(cli_finish(shoal_space_set_quota(shoal, name, QUOTA_LIFTED)));
     TRY(change_keys(shoal, catalog, name, SHOAL_STEP_PUT));
-    if (settings.history_ms == 0) {
-        return cli_finish(shoal_space_set_quota(shoal, name, settings.quota_bytes)); /* needs no protocol 11 */
-    }
     TRY(cli_finish(shoal_space_set(shoal, name, &settings)));
+    if (settings.history_ms == 0) {
+        return CLI_DONE; /* The default history soon expires. */
+    }
     return drop_history(shoal, name);
 }
 
@@ -213,7 +212,7 @@ static int refuse_to_drop_history(struct shoal *shoal, const char *name) {
     struct shoal_op *op = shoal_space_stat(shoal, name);
     const int status = shoal_space_next(op, &space);
     const uint64_t changes = status == 0 ? space->history_changes : 0;
-    TRY(cli_end_lookup(op, status == SHOAL_ERR_VERSION ? SHOAL_ERR_NOT_FOUND : status));
+    TRY(cli_end_lookup(op, status));
     if (changes > 0) {
         cli_error("space %s would lose the %" PRIu64 " changes in its history, which may have newer values than the "
                   "snapshot; read them with 'shoal kv get --at', stop its clients, and add --overwrite",

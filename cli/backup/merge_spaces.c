@@ -99,9 +99,6 @@ static int create_if_missing(struct shoal *shoal, const struct catalog_item *ite
         return CLI_DONE;
     }
     CHECK(catalog_get_space(item->value, &settings));
-    if (settings.history_ms == 0) {
-        return cli_finish(shoal_space_set_quota(shoal, item->name, settings.quota_bytes));
-    }
     return cli_finish(shoal_space_set(shoal, item->name, &settings));
 }
 

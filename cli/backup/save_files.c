@@ -26,7 +26,6 @@
 #include "crypto/minmax.h"
 #include "cli/backup/save_plain.h"
 
-#define PROTOCOL_OF_LOSSES 10 /* from this version on, a get reports corruption only if no replica has the chunk */
 #define FULL_PASSES 2
 #define PASSES_MAX 6
 #define READ_ATTEMPTS_MAX 20 /* for a file that is replaced while it is read */
@@ -243,43 +242,6 @@ static bool reuse_version(const struct file_saver *s, json_t *const sources[SOUR
     return false;
 }
 
-static bool reports_only_losses(struct shoal *shoal) {
-    const struct shoal_upgrade *upgrade;
-    struct shoal_op *op = shoal_upgrade(shoal, SHOAL_UPGRADE_SHOW);
-    const bool reports = shoal_upgrade_result(op, &upgrade) == 0 && upgrade->active >= PROTOCOL_OF_LOSSES;
-    shoal_op_free(op);
-    return reports;
-}
-
-/* Fails the backup if a reported loss may be only an outage. Before PROTOCOL_OF_LOSSES, a node also reports corruption
- * if the only intact copy is on an unreachable node or disk. */
-static int check_all_reachable(struct shoal *shoal, const char *name) {
-    const struct shoal_swarm *swarm;
-    struct shoal_op *op = shoal_status_get(shoal, false);
-    int rc = cli_report(op, shoal_status_result(op, &swarm));
-    if (rc != CLI_DONE) {
-        goto done;
-    }
-    for (size_t i = 0; i < swarm->node_count; i++) {
-        const struct shoal_node *node = swarm->nodes[i];
-        const bool holds_data = node->replicas > 0 && node->state != SHOAL_NODE_GONE;
-        const bool responds = node->reachable && strcmp(node->disk, "hung") != 0;
-        if (holds_data && !responds) {
-            if (reports_only_losses(shoal)) {
-                break;
-            }
-            cli_error("cannot read %s, and node %" PRIu32 ", which may have an intact copy, does not respond; "
-                      "bring that node back, or remove it if it is gone for good",
-                      name, node->number);
-            rc = CLI_UNAVAILABLE;
-            break;
-        }
-    }
-done:
-    shoal_op_free(op);
-    return rc;
-}
-
 static json_t *describe_lost(const struct listed_version *listed) {
     struct shoal_file file = {.version = listed->version,
                               .size = listed->size,
@@ -329,7 +291,7 @@ static int save_version(struct file_saver *s, struct shoal *shoal, const struct 
         return CLI_DONE;
     }
     record_append(versions, describe_lost(version));
-    return check_all_reachable(shoal, show_name(s, listed, plain));
+    return CLI_DONE;
 }
 
 /* ---- one name --------------------------------------------------------------------------------------------------- */

@@ -82,9 +82,7 @@ static int save_supplied(struct plain_saver *s, struct name_page *page) {
                 return CLI_DONE;
             }
             reads_left--;
-            const int status = shoal_file_next(page->listing, &file);
-            if (status != 0) {
-                s->reads_pages = status != ERR_VERSION && status != ERR_PROTOCOL;
+            if (shoal_file_next(page->listing, &file) != 0) {
                 return CLI_DONE;
             }
         }

@@ -39,7 +39,7 @@ bool bucket_is_missing(const struct found_bucket *found) {
 
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
 
-/* Leaves `out` unchanged if the bucket is missing, or the swarm is too old to have policies. */
+/* Leaves `out` unchanged if the bucket is missing. */
 static int read_storage(struct shoal *shoal, const char *name, struct shoal_storage_policy *out) {
     const struct shoal_storage_policy *policy;
     struct shoal_op *op = shoal_bucket_storage(shoal, name);
@@ -47,7 +47,7 @@ static int read_storage(struct shoal *shoal, const char *name, struct shoal_stor
     if (status == 0) {
         *out = *policy;
     }
-    return cli_end_lookup(op, status == SHOAL_ERR_VERSION ? SHOAL_ERR_NOT_FOUND : status);
+    return cli_end_lookup(op, status);
 }
 
 static int read_encryption(struct shoal *shoal, struct bucket_description *bucket) {
@@ -172,27 +172,12 @@ static struct shoal_bucket_options options_of(const struct bucket_modes *modes) 
                                              modes->sse == SHOAL_SSE_OFF ? SHOAL_SSE_UNCHANGED : (uint64_t)modes->sse};
 }
 
-typedef struct shoal_op *record_request(struct shoal *s, const char *name, const struct shoal_bucket_options *options);
-
-/* Returns a status of libshoal. Before protocol version 11, a default encryption exists only among the rules. */
-static int change_record(struct shoal *shoal, record_request *request, const char *name,
-                         struct shoal_bucket_options options) {
-    const int status = shoal_finish(request(shoal, name, &options));
-    if (status != SHOAL_ERR_VERSION || options.sse != SHOAL_SSE_DEFAULT) {
-        return status;
-    }
-    cli_warning("this swarm cannot record the default encryption of bucket %s; upgrade it, and run 'shoal "
-                "bucket set %s sse=default'",
-                name, name);
-    options.sse = SHOAL_SSE_UNCHANGED;
-    return shoal_finish(request(shoal, name, &options));
-}
-
 int bucket_write_modes(struct shoal *shoal, const struct bucket_description *bucket) {
     if (bucket->modes.versioning == SHOAL_VERSIONING_OFF && bucket->modes.sse == SHOAL_SSE_OFF) {
         return CLI_DONE;
     }
-    return cli_report_last(change_record(shoal, shoal_bucket_update, bucket->name, options_of(&bucket->modes)));
+    const struct shoal_bucket_options options = options_of(&bucket->modes);
+    return cli_finish(shoal_bucket_update(shoal, bucket->name, &options));
 }
 
 /* Several copies into one new bucket may run at once. */
@@ -219,7 +204,7 @@ int bucket_create_record(struct shoal *shoal, const struct bucket_description *b
     options.created_ms = bucket->created_ms;
     options.layout = bucket->is_fs ? SHOAL_LAYOUT_FS : SHOAL_LAYOUT_FLAT;
     options.key_id = bucket->key_id;
-    const int status = change_record(shoal, shoal_bucket_create, bucket->name, options);
+    const int status = shoal_finish(shoal_bucket_create(shoal, bucket->name, &options));
     if (status == SHOAL_ERR_EXISTS) {
         return accept_equal_record(shoal, bucket);
     }

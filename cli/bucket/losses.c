@@ -1,8 +1,6 @@
 /* See losses.h. */
 #include "cli/bucket/losses.h"
 
-#include <string.h>
-
 #include "cli/term/connect.h"
 #include "crypto/count_of.h"
 #include "crypto/digest.h"
@@ -10,7 +8,7 @@
 #include "node/base/codec.h"
 
 static int end_request(struct shoal_op *op, int status) {
-    const int exit_code = status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
+    const int exit_code = cli_report(op, status);
     shoal_op_free(op);
     return exit_code;
 }
@@ -54,13 +52,11 @@ int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_vis
     return each_loss(shoal, &query, visit, ctx);
 }
 
-int losses_each_accepted(struct shoal *shoal, const char *bucket, loss_visitor *visit, void *ctx,
-                         bool *ret_are_hidden) {
+int losses_each_accepted(struct shoal *shoal, const char *bucket, loss_visitor *visit, void *ctx) {
     const struct shoal_loss_page *page;
     const struct shoal_loss *loss;
     struct shoal_op *op = shoal_losses_accepted(shoal, bucket);
     int status = shoal_losses_result(op, &page);
-    *ret_are_hidden = status == SHOAL_ERR_VERSION;
     while (status == 0 && (status = shoal_loss_next(op, &loss)) == 0) {
         visit(ctx, loss);
     }
@@ -110,18 +106,14 @@ bool losses_are_pending(struct shoal *shoal, const char *bucket, uint64_t timeou
     return stamp != 0;
 }
 
-/* A swarm that has issued a token, and now has no bookmarks, is back in a state from before its upgrade. */
 int losses_bookmark(struct shoal *shoal, const char *bucket, int action, struct shoal_bookmark_token *token,
                     bool *ret_rolled_back) {
-    static const struct shoal_bookmark_token none;
     const struct shoal_bookmark_check *check;
     struct shoal_op *op = shoal_bookmark(shoal, bucket, token, action);
     const int status = shoal_bookmark_result(op, &check);
-    if (status == 0 && memcmp(&check->token, &none, sizeof(none)) != 0) {
+    if (status == 0) {
         *token = check->token;
         *ret_rolled_back = check->is_rolled_back;
-    } else if (status == 0 || status == SHOAL_ERR_VERSION) {
-        *ret_rolled_back = action == SHOAL_BOOKMARK_REPORT || memcmp(token, &none, sizeof(none)) != 0;
     }
     return end_request(op, status);
 }

@@ -1,5 +1,5 @@
 /* The swarm's record of loss, for the commands that obey it. The functions print their errors, and return an exit code.
- * A node of an earlier release has no record. `bucket` is NULL for the whole swarm. */
+ * `bucket` is NULL for the whole swarm. */
 #ifndef SHOAL_CLI_BUCKET_LOSSES_H
 #define SHOAL_CLI_BUCKET_LOSSES_H
 
@@ -10,8 +10,7 @@
 
 typedef void loss_visitor(void *ctx, const struct shoal_loss *loss);
 int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_visitor *visit, void *ctx);
-/* An older swarm hides them. */
-int losses_each_accepted(struct shoal *shoal, const char *bucket, loss_visitor *visit, void *ctx, bool *ret_are_hidden);
+int losses_each_accepted(struct shoal *shoal, const char *bucket, loss_visitor *visit, void *ctx);
 /* Identifies an event, whether it is pending or accepted. */
 uint64_t losses_event_id(const struct shoal_loss *event);
 /* The stamp identifies the pending events, and is 0 if there are none. A copy that was made under the present stamp has

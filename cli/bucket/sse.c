@@ -112,7 +112,7 @@ void bucket_sse_warn_if_plain(struct shoal *s, const char *name) {
 void bucket_sse_warn_after_put(struct shoal *s, const char *name, bool has_warning) {
     if (has_warning) {
         warn_of_plain_text(name);
-    } else if (!shoal_nodes_check_puts(s) || shoal_has_master_keys(s)) {
+    } else if (shoal_has_master_keys(s)) {
         bucket_sse_warn_if_plain(s, name);
     }
 }

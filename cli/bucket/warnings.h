@@ -1,5 +1,5 @@
-/* Warnings of settings that a kind of bucket stores but cannot apply. Releases have accepted these, and most apply
- * after a later change of the bucket, so they are not refused. */
+/* Warnings of settings that a kind of bucket stores but cannot apply. Most apply after a later change of the
+ * bucket, so they are not refused. */
 #ifndef SHOAL_CLI_BUCKET_WARNINGS_H
 #define SHOAL_CLI_BUCKET_WARNINGS_H
 

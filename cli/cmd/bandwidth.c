@@ -47,18 +47,6 @@ static void print_limit(const char *name, uint64_t rate) {
     printf("%s: %s%s\n", name, rate > 0 ? text : "no limit", rate > 0 ? "/s" : "");
 }
 
-/* A node of an earlier release has only the default. */
-static int exchange_priority(struct shoal *shoal, enum shoal_priority wanted, enum shoal_priority *ret_priority) {
-    struct shoal_op *op = shoal_priority(shoal, wanted);
-    const int rc = shoal_priority_result(op, ret_priority);
-    if (rc == SHOAL_ERR_VERSION && wanted == SHOAL_PRIORITY_SAME) {
-        *ret_priority = SHOAL_PRIORITY_CLIENTS;
-    } else if (rc != 0) {
-        return cli_report(op, rc);
-    }
-    return CLI_DONE;
-}
-
 static int exchange_and_print(struct shoal *shoal, const struct bandwidth_command *wanted, bool json) {
     struct shoal_op *op = shoal_bandwidth(shoal, wanted->limits.upload, wanted->limits.background);
     enum shoal_priority priority;
@@ -67,7 +55,8 @@ static int exchange_and_print(struct shoal *shoal, const struct bandwidth_comman
     if (rc != 0) {
         return cli_report(op, rc);
     }
-    TRY(exchange_priority(shoal, wanted->priority, &priority));
+    struct shoal_op *priority_op = shoal_priority(shoal, wanted->priority);
+    TRY(cli_report(priority_op, shoal_priority_result(priority_op, &priority)));
     if (json) {
         JSON_LINE(stdout, json_uint("upload", limits->upload), json_uint("background", limits->background),
                   json_text("priority", PRIORITIES[priority]));

@@ -256,20 +256,16 @@ static void print_json(const struct bucket_command *c, const struct shoal_bucket
     json_end(&writer);
 }
 
-/* Returns an exit code. A missing bucket has the default policy, and so has every bucket of an earlier release. */
+/* Returns an exit code. A missing bucket has the default policy. */
 static int find_storage(struct bucket_command *c, const char *name, struct shoal_storage_policy *out) {
     struct shoal_op *op = shoal_bucket_storage(c->shoal, name);
     const struct shoal_storage_policy *policy;
-    int rc = shoal_bucket_storage_result(op, &policy);
-    int exit_code = CLI_DONE;
+    const int rc = shoal_bucket_storage_result(op, &policy);
     *out = (struct shoal_storage_policy){.size = sizeof(*out)};
     if (rc == 0) {
         *out = *policy;
-    } else if (rc != SHOAL_ERR_NOT_FOUND && rc != SHOAL_ERR_VERSION) {
-        exit_code = cli_report(op, rc);
     }
-    shoal_op_free(op);
-    return exit_code;
+    return cli_end_lookup(op, rc);
 }
 
 static int print_line(struct bucket_command *c, struct json_writer *list, const struct shoal_bucket *bucket) {
@@ -449,15 +445,10 @@ static bool sets_record(const struct bucket_command *c) {
     return c->record.versioning != SHOAL_VERSIONING_OFF || c->record.sse != SHOAL_SSE_UNCHANGED;
 }
 
-/* A partition that has lost the record, in a rescue for example, gets it back with the same date and owner. A swarm
- * that is not upgraded yet has no records, which matters only if one of their settings was given. */
+/* A partition that has lost the record, in a rescue for example, gets it back with the same date and owner. */
 static int send_record(struct bucket_command *c, const struct shoal_bucket_record *has) {
     const struct shoal_bucket_options change = bucket_record_change(&c->record, has);
-    int rc = shoal_finish(shoal_bucket_update(c->shoal, c->bucket, &change));
-    if (rc == SHOAL_ERR_VERSION && !sets_record(c)) {
-        return CLI_DONE;
-    }
-    return cli_report_last(rc);
+    return cli_finish(shoal_bucket_update(c->shoal, c->bucket, &change));
 }
 
 /* An arc has no more replicas than the swarm has nodes. */
@@ -479,7 +470,7 @@ static bool has_voting_witness(const struct shoal_swarm *swarm) {
         if (node->state != SHOAL_NODE_UP) {
             continue;
         }
-        if (!node->role || strcmp(node->role, "witness") != 0) {
+        if (strcmp(node->role, "witness") != 0) {
             has_other = true;
         } else if (node->replicas > 0) {
             has_witness = true;
@@ -622,9 +613,6 @@ static int abort_uploads(struct bucket_command *c) {
         if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
             return cli_report_last(rc);
         }
-    }
-    if (rc == SHOAL_ERR_VERSION) {
-        return CLI_DONE; /* an older swarm has no uploads */
     }
     return cli_report(op, rc);
 }

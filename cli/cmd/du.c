@@ -112,7 +112,7 @@ static int list_folders(const struct cli_args *args, struct du *du) {
         return du->exit_code;
     }
 
-    /* Without --stored, released scripts expect zeros and status 0. */
+    /* Without --stored, an empty folder has zeros and status 0. */
     if (du->stored.shoal && !du->found && du->prefix[0] != '\0') {
         return names_report_empty_folder(args, du->prefix);
     }

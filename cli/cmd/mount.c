@@ -186,15 +186,6 @@ static void warn_of_plain_text(const struct mount_params *params) {
     }
 }
 
-/* These locks came with the same protocol as the check of puts. */
-static void choose_reader_locks(struct mount_params *params) {
-    params->is_reader = shoal_nodes_check_puts(params->shoal);
-    if (!params->is_reader) {
-        cli_warning("the locks of this read-only mount hold only on this machine; mount it again after the "
-                    "swarm's upgrade is finalized");
-    }
-}
-
 static void split_source(char *source, struct mount_params *params) {
     fs_trim_slashes(source);
     params->bucket = strsep(&source, "/");
@@ -235,9 +226,7 @@ static int mount_run(struct cli_args *args) {
     if (!params->read_only && !c.snapshot) {
         warn_of_plain_text(params);
     }
-    if (params->read_only && !c.snapshot && !params->is_flat) {
-        choose_reader_locks(params);
-    }
+    params->is_reader = params->read_only && !c.snapshot && !params->is_flat;
     exit_code = session_run(params);
 done:
     shoal_close(params->shoal);

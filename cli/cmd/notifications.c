@@ -71,19 +71,14 @@ static int find_buckets(struct notifications_command *c, const char *prefix) {
 
 /* ---- ls --------------------------------------------------------------------------------------------------------- */
 
-/* After an interrupted change of the rules, a partition has an earlier serial than their row. Nodes of release 0.5.0
- * serve only the exact serial, so that is tried first. A partition that is not started holds no changes. */
+/* After an interrupted change of the rules, a partition has an earlier serial than their row. The read therefore
+ * accepts any serial. A partition that is not started holds no changes. */
 static int count_partition(struct shoal *shoal, struct notified_bucket *bucket, uint32_t partition) {
     const struct shoal_feed_state *state;
     struct shoal_feed feed = feed_of(bucket);
+    feed.serial = UINT64_MAX;
     struct shoal_op *op = shoal_feed_read(shoal, &feed, partition, UINT64_MAX);
-    int rc = shoal_feed_result(op, &state);
-    if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_STALE) {
-        shoal_op_free(op);
-        feed.serial = UINT64_MAX;
-        op = shoal_feed_read(shoal, &feed, partition, UINT64_MAX);
-        rc = shoal_feed_result(op, &state);
-    }
+    const int rc = shoal_feed_result(op, &state);
     if (rc == 0) {
         bucket->waiting += state->count;
     }

@@ -66,7 +66,7 @@ static bool any_contains(shoal_strings list, const char *text) {
     return list && *list;
 }
 
-/* Without --template, {.} and the like are ordinary text, as they were in release 0.3.0. */
+/* Without --template, {.} and the like are ordinary text. */
 static int check_placeholders(struct submit_args *args) {
     const struct shoal_job_spec *spec = &args->spec;
     const char *found = find_placeholder(spec);

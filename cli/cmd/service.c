@@ -226,7 +226,7 @@ static const struct service_instance *pick_by_key(const struct service_command *
 }
 
 /* The name is the same for any order of the tags. It starts with that of the service, so that the same prefixes cover
- * it. The service's own spaces cannot hold it, because older clients take every other key there for an instance. */
+ * it. */
 static void name_counter(const struct service_command *s, char out[SHOAL_SPACE_NAME_MAX]) {
     char hash[HEX_SIZE(TURN_HASH_SIZE)];
     struct digest digest;

@@ -160,9 +160,6 @@ static int space_set(struct space_command *c) {
     for (int i = 2; i < c->args->operand_count; i++) {
         TRY(parse_setting(c, c->args->operands[i], &given));
     }
-    if (given.history_ms == 0 && given.history_changes == 0 && given.history_bytes == 0) {
-        return cli_finish(shoal_space_set_quota(c->shoal, c->space, given.quota_bytes)); /* needs no protocol 11 */
-    }
     return cli_finish(shoal_space_set(c->shoal, c->space, &given));
 }
 

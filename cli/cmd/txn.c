@@ -364,7 +364,7 @@ static int report_one_space(struct txn_command *t, struct shoal_op *op) {
     return held ? CLI_DONE : CLI_PRECONDITION;
 }
 
-/* `result` is the first result, or NULL. A retry with the same --id, also by an older release, prints the saved output.
+/* `result` is the first result, or NULL. A retry with the same --id prints the saved output.
  * If saving fails, it learns only that the transaction committed. */
 static void print_committed(struct txn_command *t, struct shoal_op *op, const struct shoal_txn_result *result) {
     char *text = NULL;

@@ -4,7 +4,7 @@
 
 #include "cli/daemon/node_options.h"
 
-/* Copies an address for the member table. Older releases cannot parse a host name that ends in a dot. */
+/* Copies an address for the member table, without the dot that may end its host name. */
 void copy_member_address(const char *address, char out[MEMBER_ADDR_SIZE]);
 
 const char *enrol_read_peers(struct node_options *o, const char *value);

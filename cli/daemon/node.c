@@ -734,19 +734,6 @@ static void host_close(struct host *h) {
     datadir_close(&h->dir);
 }
 
-/* Scripts for the first release founded a swarm with 'shoal node --arcs' or '--replicas'. Refers them to 'shoal init'.
- * Returns CLI_END if the node may start. */
-static int refuse_founding(struct cli_args *args, const struct node_options *o) {
-    if (o->arcs == 0 && o->replicas == 0) {
-        return CLI_END;
-    }
-    if (may_start_empty(o) || datadir_is_node(args->dir)) {
-        return CLI_END;
-    }
-    return cli_refuse(args, "%s holds no node: to found a swarm, give --arcs and --replicas to 'shoal init'",
-                      args->dir);
-}
-
 static int node_run(struct cli_args *args) {
     struct host *h = calloc(1, sizeof(*h));
     if (!h) {
@@ -757,7 +744,7 @@ static int node_run(struct cli_args *args) {
     h->dir.fd = -1;
     h->dir.lock_fd = -1;
     int exit_code = CLI_FAILED;
-    if (node_options_read(args, &h->options) == CLI_STOP || refuse_founding(args, &h->options) == CLI_STOP) {
+    if (node_options_read(args, &h->options) == CLI_STOP) {
         exit_code = args->exit;
         goto done;
     }

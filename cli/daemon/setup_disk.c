@@ -90,7 +90,7 @@ static bool find_sharing_disk(const struct setup_disk *disks, size_t count, char
     return is_found;
 }
 
-/* Such nodes work, and scripts for release 0.6.0 set them up, so this is no error. */
+/* Such nodes work, so this is no error. */
 static void warn_of_shared_space(const struct setup_disk *disks, size_t count, const char *mount_point) {
     char other[SETUP_NAME_SIZE];
     if (find_sharing_disk(disks, count, other)) {

@@ -17,7 +17,6 @@ struct check_state {
     bool is_running, is_rebuilding, has_unlisted, lacks_member, lacks_quorum;
 };
 
-/* A release that lacks the gauge counts as 0. */
 static bool is_set(const char *metrics, const char *line_start) {
     const char *line = strstr(metrics, line_start);
     return line && strtoull(line + strlen(line_start), NULL, 10) > 0;

@@ -85,11 +85,11 @@ static void note_event(void *ctx, const struct shoal_loss *event) {
 
 /* A machine may sleep until a loss has been accepted. An event moves from the first list to the second, so this order
  * misses none. */
-int evidence_compare_losses(struct evidence *e, struct shoal *shoal, struct loss_ids *known, bool *ret_are_hidden) {
+int evidence_compare_losses(struct evidence *e, struct shoal *shoal, struct loss_ids *known) {
     struct event_reading reading = {.known = known};
     char bucket[SHOAL_BUCKET_MAX + 1];
     TRY(losses_each(shoal, folder_bucket(e->folder, bucket), SHOAL_LOSS_PENDING, note_event, &reading));
-    TRY(losses_each_accepted(shoal, bucket, note_event, &reading, ret_are_hidden));
+    TRY(losses_each_accepted(shoal, bucket, note_event, &reading));
     e->has_new_loss |= reading.has_new;
     *known = reading.ids;
     return CLI_DONE;

@@ -33,7 +33,7 @@ int evidence_advance_cursor(struct evidence *e, struct shoal *shoal);
 int evidence_read_stamp(const struct evidence *e, struct shoal *shoal, uint64_t *ret_stamp); /* see losses_stamp */
 /* Returns the time of the last pending loss, or UINT64_MAX if it is unknown. */
 uint64_t evidence_last_loss_ms(const struct evidence *e, struct shoal *shoal);
-/* Compares the pending and accepted losses with `known`, and replaces that. An older swarm hides the accepted ones. */
-int evidence_compare_losses(struct evidence *e, struct shoal *shoal, struct loss_ids *known, bool *ret_are_hidden);
+/* Compares the pending and accepted losses with `known`, and replaces that. */
+int evidence_compare_losses(struct evidence *e, struct shoal *shoal, struct loss_ids *known);
 
 #endif

@@ -58,9 +58,8 @@ static int read_record(struct tree_pair *pair, struct shoal *source, uint64_t *r
         return CLI_FAILED;
     }
     if (now.is_rolled_back && memcmp(&before, &now.bookmark, sizeof(before)) == 0) {
-        cli_error("sync: the swarm of %s was rolled back, and has not recorded that; if it stays below protocol 13, "
-                  "accept the rollback, and end any hold, by deleting %s",
-                  pair->source->root, pair->file);
+        cli_error("sync: the swarm of %s was rolled back, and has not recorded that; see 'shoal status', and retry",
+                  pair->source->root);
         return CLI_FAILED;
     }
     return evidence_read_stamp(e, source, ret_stamp);

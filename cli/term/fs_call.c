@@ -32,8 +32,7 @@ int fs_call_or_report(struct shoal *s, const char *bucket, const struct shoal_fs
 
 /* A bucket for which the handle has a key can be used only as a flat one. */
 static bool means_flat(int status) {
-    return status == SHOAL_ERR_LAYOUT || status == SHOAL_ERR_ENCRYPTED || status == SHOAL_ERR_NO_BUCKET ||
-           status == SHOAL_ERR_VERSION;
+    return status == SHOAL_ERR_LAYOUT || status == SHOAL_ERR_ENCRYPTED || status == SHOAL_ERR_NO_BUCKET;
 }
 
 struct shoal_op *fs_probe(struct shoal_op *fs) {
@@ -73,10 +72,10 @@ int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out)
         shoal_fs_call(shoal_fs_open(s, bucket, NULL), SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_HISTORY));
     const int op_rc = shoal_fs_result(op, &result);
     const int rc = op_rc != 0 ? op_rc : result->status;
-    *out = (struct fs_history){.is_fs = rc == 0, .is_denied = rc == SHOAL_ERR_DENIED};
+    *out = (struct fs_history){.is_fs = rc == 0};
     if (rc == 0) {
         out->start_ms = result->number;
-    } else if (!out->is_denied && !means_flat(rc)) {
+    } else if (!means_flat(rc)) {
         return report(bucket, rc, op_rc != 0 ? shoal_op_error(op) : result->message);
     }
     return CLI_DONE;

@@ -9,7 +9,7 @@ void fs_trim_slashes(char *operand); /* those at its end */
  * handle is closed. */
 int fs_call_or_report(struct shoal *s, const char *bucket, const struct shoal_fs_options *options,
                       struct shoal_fs_call call, const struct shoal_fs_result **ret_result);
-/* Returns an exit code. Buckets that do not exist, and those of an earlier release, are flat. */
+/* Returns an exit code. Buckets that do not exist are flat. */
 int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs);
 /* Whether the client's prefixes allow that check. Otherwise the node would refuse it, and log that. */
 bool fs_may_use_whole_bucket(struct shoal *s, const char *bucket);
@@ -18,7 +18,6 @@ const char *fs_layout_name(struct shoal *s, const char *bucket);
 
 struct fs_history {
     bool is_fs;
-    bool is_denied;    /* a node of release 0.4.0 hides even the layout from a client with a part of the bucket */
     uint64_t start_ms; /* see SHOAL_FS_HISTORY */
 };
 int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out); /* returns an exit code */

@@ -235,10 +235,9 @@ static bool is_accident(const struct judgement *j, struct loss_memory *memory, u
     if (j->losses == 0) {
         return false;
     }
-    const bool may_be_lost = j->merge->may_hide_losses && j->step == STEP_TRASH;
     const bool are_most = j->counted_losses > 0 && takes_most(j, lost, old_left);
     const bool judges_share = options->holds || options->allows_empty;
-    return takes_all(j) || (judges_share && (are_most || may_be_lost));
+    return takes_all(j) || (judges_share && are_most);
 }
 
 /* The bulk may bring moved files or new ones, so only its end shows whether these losses are an accident. */

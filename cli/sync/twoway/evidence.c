@@ -93,7 +93,7 @@ static int read_history(struct two_way_pass *pass, struct known_history *h) {
     }
     TRY(move_bookmark(pass, &h->evidence));
     TRY(evidence_advance_cursor(&h->evidence, shoal));
-    return evidence_compare_losses(&h->evidence, shoal, &h->losses, &pass->merge.may_hide_losses);
+    return evidence_compare_losses(&h->evidence, shoal, &h->losses);
 }
 
 /* A rollback between the listing and the bookmark would go unnoticed, but it ends every connection. */

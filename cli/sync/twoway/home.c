@@ -23,7 +23,7 @@
 #define LOCK_WAIT_MS 10000
 #define LOCK_RETRY_MS 50
 
-/* The keys of BASE_FOLDER. The numbers are stored. Release 0.8.0 ignores an unknown key, but not an unknown kind. */
+/* The keys of BASE_FOLDER. The numbers are stored. A reader ignores an unknown key, but refuses an unknown kind. */
 enum folder_key {
     FOLDER_NAME,                 /* with its final zero */
     FOLDER_REFUSED_EMPTY,        /* empty */

@@ -114,7 +114,6 @@ struct merge {
     size_t count;
     size_t omitted;                  /* unchanged files, which have no item */
     struct confirmations *confirmed; /* set by the caller */
-    bool may_hide_losses;            /* likewise: a missing stored file may have been lost, and not deleted */
     bool is_confirming[SIDES];       /* merge_judge would have held files of this side, but for a user's decision */
     uint64_t left;                   /* the files that this decision leaves */
     bool is_holding[SIDES];          /* merge_judge has held files of this side */

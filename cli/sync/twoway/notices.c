@@ -7,7 +7,7 @@
 
 #include "cli/sync/twoway/status_internal.h"
 
-/* Release 0.8.0 refuses a base with a new kind of row. Its two-way sync keeps the rows of this kind, and reads none. */
+/* A two-way sync never halts, so its base stores the notices in the rows of that kind. */
 #define BASE_NOTICE BASE_HALT
 #define NOTICE_SIZE (1 + 2 * PATH_MAX)
 #define NOTICES_MAX 1000

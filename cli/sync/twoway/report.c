@@ -119,9 +119,6 @@ static void report_holds(const struct two_way_pass *pass, enum side side, uint64
               " files in %s is held back; run this sync "
               "once %swith --restore-held to copy them back, or with --allow-empty to delete them",
               loser, count, keeper, pass->sync->params.watches ? "without --watch, and " : "");
-    if (side == SIDE_LOCAL && pass->merge.may_hide_losses) {
-        cli_warning("a swarm before release 0.8.0 cannot tell a deletion from a loss; upgrade its nodes");
-    }
 }
 
 void report_problems(struct two_way_pass *pass) {

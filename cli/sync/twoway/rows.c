@@ -2,7 +2,7 @@
  *
  *   flags (1 byte) | mode (2) | digest (32) | size, 2 stamps, 2 times, stamp of the target (8 each) | path | 0 | mark
  *
- * Only a marked row has the last byte. Release 0.8.0 ignores such a row, so it deletes nothing on its evidence. */
+ * Only a marked row has the last byte. */
 #include <string.h>
 
 #include "cli/sync/twoway/rows_internal.h"

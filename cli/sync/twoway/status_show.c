@@ -83,7 +83,7 @@ static void compare_with_base(struct directory_status *s) {
     unseen_mark_hidden(&sync->base, s->local);
     rows_each(&sync->base, BASE_AGREED, count_deletion, s);
     if (s->summary.problems[SYNC_HOLD].count == 0) {
-        s->summary.problems[SYNC_HOLD] = s->holds; /* Release 0.8.0 writes no summary. */
+        s->summary.problems[SYNC_HOLD] = s->holds; /* Release 0.8.0 has stored no summary. */
     }
 }
 

@@ -9,7 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
-#define DESCRIPTORS_PER_WORKER 6 /* for its files, and for a connection of its own to a node of an older release */
+#define DESCRIPTORS_PER_WORKER 6              /* for its files, and for its share of the connections */
 #define BYTES_PER_HANDLE (POOL_BYTES_MAX / 4) /* One connection does not fill a long link. */
 
 /* The item is NULL if there is nothing more to do. */

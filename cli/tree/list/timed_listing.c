@@ -373,10 +373,6 @@ static int collect_versions(struct shoal *shoal, const char *prefix, struct time
     TRY(read_retention(shoal, bucket, s));
     TRY(list(shoal, &versions));
     finish_name(s);
-    if (history.is_denied && !s->is_one_file) {
-        cli_warning("files may be missing if bucket %s is a file system; upgrade the node to rule that out", bucket);
-        s->is_incomplete = true;
-    }
     return CLI_DONE;
 }
 
