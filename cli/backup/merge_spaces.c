@@ -10,6 +10,7 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/base/service_removals.h"
 
 #define KEYS_NAMED_MAX 5 /* of the added keys of a space, in the report */
@@ -21,10 +22,6 @@ struct space_merger {
 };
 
 enum key_state { KEY_ADDED, KEY_SAME, KEY_DIFFERS };
-
-static bool starts_with(const char *text, const char *prefix) {
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 /* The state of running programs means nothing in another history, and the S3 settings have their own steps. */
 bool histories_space_has_data(const char *space) {
@@ -99,9 +96,6 @@ static int create_if_missing(struct shoal *shoal, const struct catalog_item *ite
         return CLI_DONE;
     }
     CHECK(catalog_get_space(item->value, &settings));
-    if (settings.history_ms == 0) {
-        return cli_finish(shoal_space_set_quota(shoal, item->name, settings.quota_bytes));
-    }
     return cli_finish(shoal_space_set(shoal, item->name, &settings));
 }
 

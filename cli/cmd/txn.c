@@ -364,7 +364,7 @@ static int report_one_space(struct txn_command *t, struct shoal_op *op) {
     return held ? CLI_DONE : CLI_PRECONDITION;
 }
 
-/* `result` is the first result, or NULL. A retry with the same --id, also by an older release, prints the saved output.
+/* `result` is the first result, or NULL. A retry with the same --id prints the saved output.
  * If saving fails, it learns only that the transaction committed. */
 static void print_committed(struct txn_command *t, struct shoal_op *op, const struct shoal_txn_result *result) {
     char *text = NULL;
@@ -475,7 +475,7 @@ static json_t *load(const char *path) {
     if (error == EFBIG) {
         cli_error("txn: %s: the input exceeds the limit of 8 MiB; split the transaction", path);
     } else if (error != 0) {
-        cli_error("txn: cannot read %s: %s", path, text_strerror(error));
+        cli_error("txn: cannot read %s: %s", path, text_strerror(&text, error));
     } else if (!all) {
         cli_error("txn: %s: invalid JSON in line %d: %s", path, syntax.line,
                   text.size > 0 ? syntax.text : "the input is empty");

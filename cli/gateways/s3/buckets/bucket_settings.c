@@ -54,7 +54,7 @@ void s3_get_setting(struct s3_request *r) {
     s3_send_bytes(r, 200, document, strlen(document));
 }
 
-/* A policy is stored as UTF-8 without a byte order mark, which gateways of every release can read. */
+/* A policy is stored as UTF-8 without a byte order mark. */
 static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum s3_setting setting,
                        struct s3_refusal *why) {
     if (!is_policy(setting)) {
@@ -66,7 +66,7 @@ static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum
     if (error == 0) {
         applied = s3_bucket_apply(draft, setting, text.bytes, text.size, why);
     } else {
-        applied = s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(error));
+        applied = s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(&text, error));
     }
     text_release(&text);
     return applied;
