@@ -28,10 +28,8 @@ is_whole() { # N
 
 names_upgrade() { # N
     run shoal "$1" status
-    [ "$status" -ne 0 ] && grep "$STATUS_REMEDY" "$work/stdout" >"$work/advice"
+    [ "$status" -ne 0 ] && grep 'upgrade .* to the release of this node' "$work/stdout" >"$work/advice"
 }
-STATUS_REMEDY='upgrade'
-LOG_REASON='older release'
 
 # Node 3 runs this program, and the others stay below the previous release's protocol.
 begin_apart() {
@@ -39,7 +37,7 @@ begin_apart() {
     unpacked_options='--upgrade hold' start_with "$old" 1 2
     wait_for 60 'a write to the old nodes' stores "$old" 1 before
     launch_unpacked 3
-    wait_for 60 'the reason in the log' grep -q "$LOG_REASON" "$work/3.log"
+    wait_for 60 'the reason in the log' grep -q 'its program is too old' "$work/3.log"
     wait_for 60 'the remedy in the status' names_upgrade 3
     ok "node 3 reports: $(cat "$work/advice")"
     stores "$old" 2 apart || fail "the old nodes store nothing: $(cat "$work/put.err")"
@@ -115,7 +113,7 @@ old_copy() {
     mv "$work/copy" "$work/3"
 
     launch_unpacked 3
-    wait_for 60 'the old copy runs alone' names_upgrade 3
+    wait_for 60 'the old copy runs alone' upgrade_shows 3 ".active == $old_protocol"
     start_with "$1" 1 2
     await 3
     await_protocol "$previous_protocol" 3

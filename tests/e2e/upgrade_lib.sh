@@ -1,9 +1,8 @@
 # Shared by the tests that upgrade a swarm or run the previous release. Source it after lib.sh.
 # shellcheck shell=dash disable=SC2154,SC2034 # Variables are shared with lib.sh and the tests.
 new=$SHOAL
-protocols=$("$new" version | sed -n 's/^peer protocol //p')
-previous_protocol=${protocols%-*}
-newest_protocol=${protocols#*-}
+previous_protocol=$(awk '$2 == "PROTOCOL_OLDEST" { print $3 }' "$e2e/../../node/wire/protocol.h")
+newest_protocol=$(awk '$2 == "PROTOCOL_NEWEST" { print $3 }' "$e2e/../../node/wire/protocol.h")
 
 # Leaves the program of the previous release in $old, or ends the test.
 need_previous() {
