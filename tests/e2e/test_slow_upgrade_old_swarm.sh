@@ -31,11 +31,17 @@ names_upgrade() { # N
     [ "$status" -ne 0 ] && grep 'upgrade .* to the release of this node' "$work/stdout" >"$work/advice"
 }
 
+begin_held() {
+    unpack "$fixture.tar.xz"
+    unpacked_options='--upgrade hold' start_with "$old" 1 2 3
+    await_healthy 1 3
+}
+
 # Node 3 runs this program, and the others stay below the previous release's protocol.
 begin_apart() {
-    unpack "$fixture.tar.xz"
-    unpacked_options='--upgrade hold' start_with "$old" 1 2
-    wait_for 60 'a write to the old nodes' stores "$old" 1 before
+    begin_held
+    stop_node 3
+    stores "$old" 1 before || fail "the old nodes store nothing: $(cat "$work/put.err")"
     launch_unpacked 3
     wait_for 60 'the reason in the log' grep -q 'its program is too old' "$work/3.log"
     wait_for 60 'the remedy in the status' names_upgrade 3
@@ -80,15 +86,13 @@ recovers_by_removal() {
 }
 
 refuses_new_client() {
-    unpack "$fixture.tar.xz"
-    unpacked_options='--upgrade hold' start_with "$old" 1 2 3
-    await_healthy 1 3
+    begin_held
     mkdir "$work/local"
     echo only >"$work/local/copy"
     for command in 'ls files/' 'cat files/last' 'rm files/last' "put $work/local/copy files/last" 'counter add visits' \
         "sync --back --delete $work/local files/tree/" "sync --delete $work/local files/tree/" "backup $work/backup"; do
         # shellcheck disable=SC2086 # a command with its arguments
-        refused 1 'upgrade' "${command%% /*}" shoal 1 $command
+        refused 1 'shoal upgrade finalize' "${command%% /*}" shoal 1 $command
     done
     [ "$(cd "$work/local" && echo *)" = copy ] || fail 'a refused sync has changed its directory'
     refused 1 'shoal upgrade finalize' 'ok-to-stop' shoal 1 ok-to-stop 1

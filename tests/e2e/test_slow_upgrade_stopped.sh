@@ -20,10 +20,14 @@ store() { # N NAME
     put "$1" "$work/$2" "new/$2" >/dev/null || fail "$what: node $1 stores nothing"
 }
 
+# An unpacked directory is a copy, so its node waits for all members unless an operator vouches for it.
 without_node() { # N
-    local absent="$1" first=$(($1 % 3 + 1)) second=$((($1 + 1) % 3 + 1))
+    local node absent="$1" first=$(($1 % 3 + 1)) second=$((($1 + 1) % 3 + 1))
     launch_unpacked $first $second
     await $first $second
+    for node in $first $second; do
+        wait_for 60 "$what: the confirmation of node $node" shoal "$node" vouch >"$work/vouch.log" 2>&1
+    done
     await_protocol "$previous_protocol" $first $second
     is_whole $first
     store $second meanwhile
