@@ -63,6 +63,11 @@ const struct schema peer_record_schema = {SCHEMA(struct peer_record, record_fiel
 
 /* ---- pings, requests and replies --------------------------------------------------------------------------------- */
 
+_Static_assert(SHARD_K_MIN == 2 && SHARD_K_MAX == 4, "each k has a field");
+static const struct field coded_fields[] = {F_UINT(struct peer_coded, replicas), F_UINT(struct peer_coded, bytes[2]),
+                                            F_UINT(struct peer_coded, bytes[3]), F_UINT(struct peer_coded, bytes[4])};
+static const struct schema coded_schema = {SCHEMA(struct peer_coded, coded_fields)};
+
 static const struct field ping_fields[] = {
     F_UINT(struct peer_ping, epoch),
     F_UINT(struct peer_ping, incarnation),
@@ -89,12 +94,14 @@ static const struct field ping_fields[] = {
     F_RANGE(struct peer_ping, sync_ms, 0, PEER_SYNC_MS_MAX),
     F_UINT(struct peer_ping, lag_s),
     F_RANGE(struct peer_ping, recovered_ms, 0, PEER_SYNC_MS_MAX),
+    F_STRUCT(struct peer_ping, coded, coded_schema),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 11};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 12};
 
 static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
-                                            F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1)};
-const struct schema peer_usage_schema = {SCHEMA(struct peer_usage, usage_fields)};
+                                            F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1),
+                                            F_STRUCT(struct peer_usage, coded, coded_schema)};
+const struct schema peer_usage_schema = {SCHEMA(struct peer_usage, usage_fields), .later = 1};
 
 static const struct field request_fields[] = {F_UINT(struct peer_request, id),
                                               F_RANGE(struct peer_request, op, 0, PEER_OPS - 1),

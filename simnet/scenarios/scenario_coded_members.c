@@ -189,12 +189,16 @@ void scenario_coded_shrink_undone(struct script *s) {
 }
 
 /* Sets the capacity of nodes 1 and 2. Any two of the three nodes include one of them. */
-static void set_capacities(struct sim_fixture *d, uint64_t bytes) {
+static void set_capacities_of(struct sim_fixture *d, uint32_t nodes, uint64_t bytes) {
     const struct member_settings settings = {.which = SETTING_ALLOWED, .allowed = bytes};
-    for (uint32_t node = 1; node <= 2; node++) {
+    for (uint32_t node = 1; node <= nodes; node++) {
         script_expect(d->script, fixture_set(d, 1, node, &settings) == 0, "a capacity cannot be set");
     }
     fixture_run_for(d, 3000);
+}
+
+static void set_capacities(struct sim_fixture *d, uint64_t bytes) {
+    set_capacities_of(d, 2, bytes);
 }
 
 static bool has_left(const void *ctx) {
@@ -216,6 +220,43 @@ void scenario_coded_drain(struct script *s) {
                   "the drain does not end");
     struct coded_count count = coded_count(&f);
     script_expect(s, count.copies == 2, "a drain to two nodes leaves %" PRIu32 " full copies", count.copies);
+    fixture_end(d);
+}
+
+static uint64_t forecast_bytes_at(struct sim_fixture *d, uint32_t node, uint32_t replicas) {
+    const struct client_message dry_run = {.kind = CLIENT_REPLICAS_SET,
+                                           .u.replicas_set = {.count = replicas, .dry_run = true}};
+    return fixture_exchange(d, node, &dry_run).u.forecast.bytes_after;
+}
+
+/* The two arcs have unequal amounts of coded data, and at least one of the seven nodes has neither arc. */
+void scenario_coded_forecast(struct script *s) {
+    const struct storage_policy replicated = {.storage_class = STORAGE_REPLICATED};
+    const uint64_t copies_bytes = 4 * LARGE_FILE_SIZE; /* Two files in two copies. */
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 7, .bits = 1, .unique = true});
+    (void)coded_put_shards(d, 3);
+    script_expect(s, fixture_put(d, 1, CODED_BUCKET "/a", LARGE_FILE_SIZE) == 0, "a large put fails");
+    script_expect(s, fixture_put(d, 1, CODED_BUCKET "/b", LARGE_FILE_SIZE) == 0, "a large put fails");
+    fixture_run_for(d, 5000);
+
+    const uint64_t first = forecast_bytes_at(d, 1, 2);
+    script_expect(s, first >= copies_bytes && first < copies_bytes * 5 / 4, "the forecast is %" PRIu64 " bytes", first);
+    for (uint32_t node = 2; node <= 7; node++) {
+        const uint64_t bytes = forecast_bytes_at(d, node, 2);
+        script_expect(s, bytes == first, "node %" PRIu32 " forecasts %" PRIu64 " bytes, and node 1 %" PRIu64, node,
+                      bytes, first);
+    }
+
+    set_capacities_of(d, 7, SMALL_CAPACITY);
+    for (uint32_t node = 1; node <= 7; node++) {
+        int rc = fixture_replicas(d, node, 2);
+        script_expect(s, rc == ERR_NO_SPACE, "at node %" PRIu32 ", a count that does not fit gets %s", node,
+                      err_name(rc));
+        rc = fixture_storage(d, node, CODED_BUCKET, &replicated);
+        script_expect(s, rc == ERR_NO_SPACE, "at node %" PRIu32 ", a reversal that does not fit gets %s", node,
+                      err_name(rc));
+    }
+    set_capacities_of(d, 7, d->stage.swarm.capacity);
     fixture_end(d);
 }
 

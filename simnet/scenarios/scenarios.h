@@ -759,6 +759,7 @@
     X(recode_replicated, "recode-replicated", "a higher count is refused or pauses for replicated files")              \
     X(coded_shrink_undone, "coded-shrink-undone", "the replica count rises again while a late mark holds a move")      \
     X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                 \
+    X(coded_forecast, "coded-forecast", "all nodes forecast the same space for decoding, also one without an arc")     \
     X(coded_reversal, "coded-reversal", "a bucket returns to full copies, without and with space to decode")           \
     X(coded_new_leader, "coded-new-leader", "the leader changes while a group decodes in order to shrink")             \
     X(coded_witness_removal, "coded-witness-removal", "a node is removed while a new witness still has shards")        \

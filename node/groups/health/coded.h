@@ -1,5 +1,5 @@
-/* The coded data of this node's replicas, for status, metrics and the checks of operators' requests. The counts are up
- * to a second old, so the safety of no chunk depends on them. */
+/* The coded data of the replicas, for status, metrics and the checks of operators' requests. The counts are a second or
+ * two old, so the safety of no chunk depends on them. */
 #ifndef SHOAL_GROUPS_CODED_H
 #define SHOAL_GROUPS_CODED_H
 
@@ -19,8 +19,10 @@ void groups_coded_summary(const struct groups *g, struct coded_summary *out);
 /* The fewest complete replicas that any locally led arc could lose and still be read; UINT32_MAX if none is led. */
 uint32_t groups_spare_copies(const struct groups *g);
 
-/* The mean size of a local replica's marked chunks, if each arc gets a different number of replicas. With 0, the
- * arcs are decoded for a witness. */
+struct peer_coded groups_own_coded(const struct groups *g); /* For pings. */
+
+/* The mean size of a replica's marked chunks on all reachable nodes, if each arc gets a different number of replicas.
+ * With 0, the arcs are decoded for a witness. */
 struct coded_forecast {
     uint64_t bytes_now, bytes_peak, bytes_after;
     bool is_paced; /* The arcs reach their peak one after the other, and not all at once. */

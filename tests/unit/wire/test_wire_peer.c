@@ -93,7 +93,8 @@ TEST(test_ping) {
                            FORK_YIELDED,
                            800,
                            5,
-                           30};
+                           30,
+                           {12, {[2] = 200, [3] = 300, [4] = UINT64_MAX}}};
     struct peer_ping out;
     enum peer_kind kind;
     peer_ping_frame(&in, &b);
@@ -118,6 +119,8 @@ TEST(test_ping) {
     assert_int_equal(out.sync_ms, 800);
     assert_int_equal(out.lag_s, 5);
     assert_int_equal(out.recovered_ms, 30);
+    assert_int_equal(out.coded.replicas, 12);
+    assert_memory_equal(out.coded.bytes, in.coded.bytes, sizeof(in.coded.bytes));
     assert_int_equal(out.fork, FORK_YIELDED);
     assert_int_equal(out.scrub.ended_ms, 1);
     assert_int_equal(out.scrub.rows, 2);

@@ -136,7 +136,8 @@ static inline void sample_pings(struct samples *s) {
                              FORK_NONE,
                              0,
                              0,
-                             0};
+                             0,
+                             {0}};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -164,7 +165,8 @@ static inline void sample_pings(struct samples *s) {
                               FORK_NONE,
                               0,
                               0,
-                              0};
+                              0,
+                              {0}};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);
@@ -382,6 +384,10 @@ static inline void sample_fork(struct samples *s) {
     sample_done(s, "peer", "ping", "slow", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.sync_ms = 9000, .recovered_ms = 30}, &s->buf);
     sample_done(s, "peer", "ping", "recovered", FRAME_PREFIX);
+    peer_ping_frame(&(const struct peer_ping){.coded = {8, {[2] = 1 << 20}}}, &s->buf);
+    sample_done(s, "peer", "ping", "coded", FRAME_PREFIX);
+    peer_usage_frame(&(const struct peer_usage){.node = 7, .coded = {8, {[4] = 1 << 20}}}, &s->buf);
+    sample_done(s, "peer", "usage", "coded", FRAME_PREFIX);
 }
 
 static inline void sample_versions(struct samples *s) {
