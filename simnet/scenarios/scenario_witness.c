@@ -3,7 +3,9 @@
 
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "node/files/files.h"
 #include "simnet/faults/forge.h"
+#include "simnet/runner/slowness.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
@@ -13,6 +15,7 @@
 #define VOTERS 3
 #define LIMIT_MS 120000
 #define HANG_MS 4000 /* Shorter than the timeout of a claim. */
+#define WRITER_HANG_MS 90000
 #define NODE(n) (1u << (n))
 #define DATA_NODES (NODE(1) | NODE(2))
 
@@ -119,6 +122,45 @@ void scenario_witness_slow_laptop(struct script *s) {
     expect_holders(&f, NODE(1) | NODE(WITNESS), 0, "while the laptop is slow");
     coded_throttle(d, 2, false);
     await_holders(&f, DATA_NODES, "when it is fast again");
+    fixture_end(d);
+}
+
+static void expect_stand_in(struct sim_fixture *d, const struct fixture_call *put, uint64_t ms, const char *when) {
+    script_expect(d->script, fixture_wait_response(d, put, ms), "a put waits for its own node %s", when);
+    if (!d->script->failed) {
+        script_expect(d->script, put->result.status == 0, "a put returns %s %s", err_name(put->result.status), when);
+    }
+}
+
+/* The writer is a data node, and needs both its state and its chunk store for its own copy. */
+void scenario_witness_hung_writer(struct script *s) {
+    static const enum disk_env envs[] = {DISK_CHUNKS, DISK_META};
+    struct sim_fixture *d = witness_fixture(s, 3);
+    for (size_t i = 0; i < COUNT_OF(envs); i++) {
+        fixture_hang_one(d, 1, envs[i], WRITER_HANG_MS);
+        const struct fixture_call *put = fixture_send(d, 1, USER_PUT, "a", CODED_FILE_SIZE, CLIENT_ANY);
+        expect_stand_in(d, put, WRITER_HANG_MS / 2, envs[i] == DISK_META ? "without a state" : "without chunks");
+        fixture_run_for(d, WRITER_HANG_MS);
+        fixture_wait_healthy(d);
+    }
+    fixture_end(d);
+}
+
+/* Only the slow disk of the witness extends the timeout of the put, and the witness is briefly unreachable. */
+void scenario_witness_slow_silent(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 3);
+    sim_disk_slow_syncs(fixture_host(d, WITNESS), SLOWNESS_SYNC_US_MAX);
+    for (int i = 0; i < 5; i++) {
+        script_expect(s, fixture_put(d, 1, "small", 100) == 0, "a small put fails");
+        fixture_run_for(d, HANG_MS);
+    }
+    script_require(s, fixture_fact(d, FACT_SLOW_DISK, WITNESS).value > 0, "the disk of the witness counts as slow");
+
+    fixture_hang_one(d, 1, DISK_CHUNKS, WRITER_HANG_MS);
+    const struct fixture_call *put = fixture_send(d, 1, USER_PUT, "a", CODED_FILE_SIZE, CLIENT_ANY);
+    script_require(s, !fixture_wait_response(d, put, FILES_TIMEOUT_MS + 2000), "the put outlasts the usual timeout");
+    fixture_pause_one(d, WITNESS, HANG_MS);
+    expect_stand_in(d, put, WRITER_HANG_MS / 3, "after a silence of the witness");
     fixture_end(d);
 }
 

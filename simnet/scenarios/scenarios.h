@@ -787,6 +787,8 @@
     X(lost_late_bytes, "lost-late-bytes", "I18, a chunk whose put is still in progress is not lost")                   \
     X(witness_stands_in, "witness-stands-in", "I6, a witness holds a chunk only while a data node lacks it")           \
     X(witness_slow_laptop, "witness-slow-laptop", "a witness stands in for a part-time voter on a slow link")          \
+    X(witness_hung_writer, "witness-hung-writer", "a witness stands in for the writer's own hung disk")                \
+    X(witness_slow_silent, "witness-slow-silent", "I14, a short silence of a slow node shortens no timeout")           \
     X(witness_full, "witness-full", "I21, a full witness refuses puts, and still frees its space")                     \
     X(witness_drain_full, "witness-drain-full", "a cancelled drain beside a full data node leaves the swarm writable") \
     X(witness_role_full, "witness-role-full", "I21, a change of role beside a full data node can be undone")           \
