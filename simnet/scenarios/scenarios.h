@@ -751,6 +751,7 @@
     X(recode_replicated, "recode-replicated", "a higher count is refused or pauses for replicated files")              \
     X(coded_shrink_undone, "coded-shrink-undone", "the replica count rises again while a late mark holds a move")      \
     X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                 \
+    X(coded_forecast, "coded-forecast", "all nodes forecast the same space for decoding, also one without an arc")     \
     X(coded_reversal, "coded-reversal", "a bucket returns to full copies, without and with space to decode")           \
     X(coded_new_leader, "coded-new-leader", "the leader changes while a group decodes in order to shrink")             \
     X(coded_witness_removal, "coded-witness-removal", "a node is removed while a new witness still has shards")        \
@@ -778,6 +779,8 @@
     X(lost_late_bytes, "lost-late-bytes", "I18, a chunk whose put is still in progress is not lost")                   \
     X(witness_stands_in, "witness-stands-in", "I6, a witness holds a chunk only while a data node lacks it")           \
     X(witness_slow_laptop, "witness-slow-laptop", "a witness stands in for a part-time voter on a slow link")          \
+    X(witness_hung_writer, "witness-hung-writer", "a witness stands in for the writer's own hung disk")                \
+    X(witness_slow_silent, "witness-slow-silent", "I14, a short silence of a slow node shortens no timeout")           \
     X(witness_full, "witness-full", "I21, a full witness refuses puts, and still frees its space")                     \
     X(witness_drain_full, "witness-drain-full", "a cancelled drain beside a full data node leaves the swarm writable") \
     X(witness_role_full, "witness-role-full", "I21, a change of role beside a full data node can be undone")           \
