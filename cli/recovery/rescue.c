@@ -292,7 +292,6 @@ static int audit_files(struct rescue_run *r, const struct rescue_swarm *swarm, e
                                              .replayed = mode == AUDIT_INSPECT ? rescue_replayed(r->rescue) : NULL,
                                              .bits = (unsigned)__builtin_ctz(swarm->arcs),
                                              .lost_arcs = r->lost_arcs,
-                                             .records_losses = swarm->records_losses,
                                              .events = rescue_watch_events(&r->watch)};
     file_audit_free(r->audit);
     r->audit = NULL;

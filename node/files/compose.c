@@ -785,7 +785,7 @@ static bool check_piece(struct composing *c, const struct piece *piece) {
         return c->completes;
     }
 
-    if (files_name(c->files, piece->name.bytes, piece->name.size, &name, &why, verb_of(c->kind))) {
+    if (files_name(piece->name.bytes, piece->name.size, &name, &why, verb_of(c->kind))) {
         put_refuse(c->put, &why);
         return false;
     }

@@ -315,7 +315,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     TAILQ_INSERT_TAIL(&f->puts, p, link);
     timer_start(f->params.timers, &p->timer, p->writer.progress_ms + FILES_WATCH_MS);
 
-    if (files_name(f, params->name, params->name_size, &p->name, &p->result, params->verb)) {
+    if (files_name(params->name, params->name_size, &p->name, &p->result, params->verb)) {
         put_over(p);
         return p;
     }

@@ -131,7 +131,7 @@ void files_stored_size(struct files *f, const char *name, size_t name_size, cons
     s->ctx = ctx;
     TAILQ_INSERT_TAIL(&f->stored_sizes, s, link);
 
-    if (files_name(f, name, name_size, &s->name, &s->result, "du") != 0) {
+    if (files_name(name, name_size, &s->name, &s->result, "du") != 0) {
         timer_start(f->params.timers, &s->timer, clock_now_ms(f->params.clock));
         return;
     }

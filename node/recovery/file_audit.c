@@ -382,8 +382,9 @@ static void ref_search_ended(struct file_audit *a, int status) {
     }
 }
 
+/* The names of lost arcs enter the record of loss, and their chunks stay. */
 static bool records_name(const struct file_audit *a) {
-    return a->params.records_losses && is_arc_lost(a, name_position(&a->ref.name));
+    return is_arc_lost(a, name_position(&a->ref.name));
 }
 
 static void look_on_next_disk(struct file_audit *a);

@@ -53,7 +53,6 @@ struct file_audit_params {
     uint32_t source_count;
     unsigned bits;
     const bool *lost_arcs; /* 2^bits */
-    bool records_losses;   /* the names of lost arcs enter the record of loss, and their chunks stay */
     struct file_audit_events events;
 };
 

@@ -34,9 +34,7 @@ void rescue_free(struct rescue *r); /* NULL is fine */
 struct rescue_swarm {
     uint8_t id[SWARM_ID_SIZE];
     uint32_t self, arcs, replicas;
-    bool records_losses; /* the directory requires a program that can read a record of loss */
-    /* Its swarm had STORED_LOSSES. The first start of a later release raises only the requirement. */
-    bool has_recorded_losses;
+    uint32_t protocol; /* the active version, as far as the directory shows it */
 };
 void rescue_swarm(const struct rescue *r, struct rescue_swarm *out);
 const struct members *rescue_members(const struct rescue *r);

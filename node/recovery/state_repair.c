@@ -217,9 +217,7 @@ static int record_begin(struct repair_walk *walk, struct txn *txn) {
 }
 
 static bool records_loss(const struct state_repair *r) {
-    struct rescue_swarm swarm;
-    rescue_swarm(r->node, &swarm);
-    return swarm.records_losses && has_lost(r, CONTENT_TABLES);
+    return has_lost(r, CONTENT_TABLES);
 }
 
 /* Whether files may be missing from a bucket that the report does not name. */

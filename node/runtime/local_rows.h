@@ -13,7 +13,7 @@ struct rescue_row {
     uint32_t others;              /* number of members abandoned */
     uint32_t arcs;                /* number of arcs without a surviving replica; they start empty */
     uint32_t next_node;           /* lowest member number that was never assigned */
-    uint64_t lost_ms;             /* the date for the record of loss; 0, and not stored, below STORED_LOSSES */
+    uint64_t lost_ms;             /* the date for the record of loss; 0 in the row of an earlier release */
 };
 
 /* The progress of state_repair.h, in DISK_META. The next start deletes the row. */

@@ -18,7 +18,7 @@
 #define CHUNKY 140000
 #define OUT_AFTER_MS 20000
 #define MEETING_MS (2 * OUT_AFTER_MS)
-#define WITHOUT_SPANS (feature_version(FEATURE_SPANS) - 1)
+#define WITHOUT_SPANS (FEATURE_SPANS - 1)
 
 static void put_files(struct sim_fixture *d, const char *history) {
     for (uint32_t i = 0; i < FILES; i++) {

@@ -210,7 +210,7 @@ void scenario_sole_voter_restarts(struct script *s) {
 /* Only the lineage shows this rollback. With spans, the two nodes would keep apart instead (sides-laptop). */
 void scenario_sole_voter_fork(struct script *s) {
     const struct fixture_options options = {
-        .nodes = 2, .bits = 1, .part_time = HOST(2), .protocol_cap = feature_version(FEATURE_SPANS) - 1};
+        .nodes = 2, .bits = 1, .part_time = HOST(2), .protocol_cap = FEATURE_SPANS - 1};
     for (int restarts_seen = 0; restarts_seen <= 1; restarts_seen++) {
         struct sim_fixture *d = sim_fixture_new(s, &options);
         struct sim_copy *copy = fixture_copy(d, 1);

@@ -67,7 +67,7 @@ static void note_origin(struct combination *c) {
     for (uint32_t i = 0; i < c->count; i++) {
         const struct combine_source *source = &c->report->sources[i];
         if (source->arcs_used > 0) {
-            c->state.records_losses &= source->swarm.has_recorded_losses;
+            c->state.records_losses &= source->swarm.protocol >= STORED_LOSSES;
             used++;
         }
     }

@@ -62,6 +62,12 @@ int swarm_row_get(struct txn *txn, struct swarm_row *out) {
     return 0;
 }
 
+void swarm_row_retire_old_program(struct swarm_row *row) {
+    if (row->settings.protocol < PROTOCOL_OLDEST) {
+        row->settings.protocol = PROTOCOL_NEWEST;
+    }
+}
+
 static const struct field upgrade_fields[] = {F_RANGE(struct upgrade_row, active, PROTOCOL_BASE, UINT32_MAX),
                                               F_UINT(struct upgrade_row, hold_serial),
                                               F_BOOL(struct upgrade_row, held)};
