@@ -306,11 +306,11 @@ const struct cli_command command_status = {
         "and out_ms are null for a reachable one; out_ms is also null if the member will not be marked out.\n"
         "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale, root,\n"
-        "unconfirmed, copies, foreign, shards, lost, hung, stalled, full, damage, few, clock, clocks,\n"
-        "moving and rules, and the notes space, replicas, decoding, electing, maintenance, drain, relay,\n"
-        "mended, spread, hosts, zones, omitted, small, layout, rebuild, away, absences, witness, idle,\n"
-        "metadata, machine, slow, loss and review. The reason out is degraded if the absent members cost a\n"
-        "host or a zone, and a note otherwise.\n"
+        "unconfirmed, upgrade, copies, foreign, shards, lost, hung, stalled, full, damage, few, clock,\n"
+        "clocks, moving and rules, and the notes space, replicas, decoding, electing, maintenance, drain,\n"
+        "relay, mended, spread, hosts, zones, omitted, small, layout, rebuild, away, absences, witness,\n"
+        "idle, metadata, machine, slow, loss and review. The reason out is degraded if the absent members\n"
+        "cost a host or a zone, and a note otherwise.\n"
         "host, usable and tolerance are null if unknown. metadata_size and metadata_free describe the file\n"
         "system of a node's logs and names, and are null if that also holds its chunks.\n",
     .run = status_run,

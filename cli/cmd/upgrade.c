@@ -155,6 +155,8 @@ const struct cli_command command_upgrade = {
     .description = "To upgrade a swarm, install the new program and restart one node at a time. Until the upgrade is\n"
                    "finalized, new features stay off and a node can be rolled back to the old program. The swarm\n"
                    "finalizes by itself about 10 seconds after every member runs the new program.\n\n"
+                   "That works only from the previous release. From an earlier one, stop all nodes and start the new\n"
+                   "program. The swarm then upgrades itself once a majority runs, and cannot be rolled back.\n\n"
                    "'hold' postpones the finalization of this or the next upgrade, and 'resume' makes it automatic\n"
                    "again. 'finalize' completes the upgrade now and cannot be undone. It exits with status 4 if a\n"
                    "member is unreachable or runs an older program.\n",
