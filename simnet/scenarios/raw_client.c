@@ -28,6 +28,9 @@ static void take_response(struct raw_request *r, const struct client_message *m)
         r->status = m->u.result.status;
         r->size = m->u.result.size;
         memcpy(r->version, m->u.result.version, sizeof(r->version));
+    } else if (m->kind == CLIENT_SPACE_PAGE) {
+        r->status = m->u.answer.status;
+        r->revision = m->u.answer.revision;
     } else if (m->kind == CLIENT_SPACE_REPLY || m->kind == CLIENT_CHANGES) {
         r->revision = m->u.answer.revision;
     }
@@ -78,7 +81,7 @@ struct raw_client *raw_connect(struct sim_fixture *d, uint32_t node, uint8_t ses
     struct raw_client *c = fixture_alloc(d, sizeof(*c));
     const struct sim_client_events events = {
         .connected = raw_connected, .received = raw_received, .closed = raw_closed, .ctx = c};
-    *c = (struct raw_client){.sim_fixture = d, .next.window = RAW_WINDOW};
+    *c = (struct raw_client){.sim_fixture = d, .next = {.window = RAW_WINDOW, .protocol = SOCKET_PROTOCOL_NEWEST}};
     c->requests = fixture_alloc(d, (RAW_REQUESTS_MAX + 1) * sizeof(*c->requests));
     c->requests[0].client = c;
     frame_reader_init(&c->frames, FRAME_MAX);

@@ -1,4 +1,4 @@
-/* A multiplexed connection that a scenario drives frame by frame, to do what the client library never would. It and its
+/* A connection that a scenario drives frame by frame, to do what the client library never would. It and its
  * requests belong to the fixture. Once the script has failed, nothing is sent and no request completes. */
 #ifndef SHOAL_SIM_RAW_CLIENT_H
 #define SHOAL_SIM_RAW_CLIENT_H
@@ -16,7 +16,7 @@ struct raw_request {
     int status;
     uint8_t version[16]; /* From its RESULT. */
     uint64_t size;       /* From its RESULT. */
-    uint64_t revision;   /* From its last SPACE_REPLY or CHANGES. */
+    uint64_t revision;   /* From its last SPACE_REPLY, SPACE_PAGE or CHANGES. */
 };
 
 struct raw_client {

@@ -10,7 +10,9 @@
 #include "crypto/errors.h"
 #include "node/service/local.h"
 #include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/scenarios/talk.h"
 #include "simnet/world/content.h"
 #include "simnet/world/user.h"
 
@@ -20,63 +22,47 @@
 #define INTAKE (4 * 1000 * 1000) /* The node's buffer space for uploads. */
 #define BEYOND (6 * 1000 * 1000) /* It may exceed INTAKE by at most this much. */
 #define DEAF 30                  /* Clients that never read their get: more than a node has chunk buffers. */
-#define SENT_MAX (8u << 20)      /* Most bytes that one client sends. */
 #define SLOW_MS 64000            /* Duration of the slow put. */
 #define SLOW_BLOCKS 16           /* Its number of blocks. */
 #define TURN_MS 15000            /* A well-behaved client must be served within this time. */
 
 struct visitor {
-    struct sim_client *client; /* NULL if disconnected or never connected. */
-    struct buf payload;        /* Sent as soon as it connects. */
-    bool deaf;                 /* It never reads. */
-    uint32_t received;         /* Bytes received. */
+    struct talk *talk; /* NULL if disconnected or never connected. */
+    bool has_response;
 };
 
-static void visitor_connected(void *ctx) {
-    struct visitor *g = ctx;
-    if (g->payload.size > 0) {
-        (void)sim_client_send(g->client, g->payload.bytes, g->payload.size);
-    }
-    if (g->deaf) {
-        sim_client_pause(g->client);
-    }
-}
-
-static void visitor_received(void *ctx, const uint8_t *bytes, size_t size) {
-    struct visitor *g = ctx;
-    (void)bytes;
-    g->received += (uint32_t)size;
+static void visitor_received(void *ctx, const struct client_message *m, struct rows_reader *rows) {
+    (void)m;
+    (void)rows;
+    ((struct visitor *)ctx)->has_response = true;
 }
 
 static void visitor_closed(void *ctx, int status) {
-    struct visitor *g = ctx;
     (void)status;
-    g->client = NULL;
+    ((struct visitor *)ctx)->talk = NULL;
 }
 
-static void visitor_connect(struct visitor *g, struct sim_fixture *d, uint32_t node) {
-    const struct sim_client_events events = {
-        .connected = visitor_connected, .received = visitor_received, .closed = visitor_closed, .ctx = g};
-    CHECK(!g->payload.error);
-    g->client = sim_client_open(fixture_host(d, node), &events);
+static struct talk *visitor_connect(struct visitor *g, struct sim_fixture *d) {
+    const struct talk_events events = {.received = visitor_received, .closed = visitor_closed, .ctx = g};
+    g->talk = talk_open(fixture_host(d, 1), &events);
+    return g->talk;
 }
 
 static void visitor_end(struct visitor *g) {
-    if (g->client) {
-        sim_client_close(g->client);
+    if (g->talk) {
+        talk_close(g->talk);
     }
-    buf_release(&g->payload);
 }
 
-static void send_put(struct buf *out, const char *name, enum client_condition condition) {
+static void send_put(struct talk *talk, const char *name, enum client_condition condition) {
     struct client_message put = {.kind = CLIENT_PUT};
     put.u.put.name = client_text_of(name);
     put.u.put.condition = (uint8_t)condition;
     put.u.put.size = CLIENT_SIZE_UNKNOWN;
-    client_encode(&put, out);
+    talk_send(talk, &put);
 }
 
-static void send_blocks(struct buf *out, uint64_t content, uint32_t from, uint32_t to) {
+static void send_blocks(struct talk *talk, uint64_t content, uint32_t from, uint32_t to) {
     struct client_message data = {.kind = CLIENT_DATA};
     uint8_t *block = malloc(BLOCK);
     CHECK(block);
@@ -84,13 +70,13 @@ static void send_blocks(struct buf *out, uint64_t content, uint32_t from, uint32
         content_fill(content, (uint64_t)i * BLOCK, block, BLOCK);
         data.u.data.bytes = block;
         data.u.data.size = BLOCK;
-        client_encode(&data, out);
+        talk_send(talk, &data);
     }
     free(block);
 }
 
-static void send_end(struct buf *out) {
-    client_encode(&(struct client_message){.kind = CLIENT_END}, out);
+static void send_end(struct talk *talk) {
+    talk_send(talk, &(struct client_message){.kind = CLIENT_END});
 }
 
 /* ---- checking the result ----------------------------------------------------------------------------------------- */
@@ -132,7 +118,7 @@ static uint64_t clients_bytes(struct sim_fixture *d) {
 
 static struct visitor *given_up(struct visitor visitors[VISITORS]) {
     for (size_t i = 0; i < VISITORS; i++) {
-        if (visitors[i].client && visitors[i].received > 0) {
+        if (visitors[i].talk && visitors[i].has_response) {
             return &visitors[i];
         }
     }
@@ -141,16 +127,12 @@ static struct visitor *given_up(struct visitor visitors[VISITORS]) {
 
 /* A client whose put was aborted sends the rest of it anyway, followed by a complete second put. */
 static void go_on(struct script *s, struct sim_fixture *d, struct visitor *g) {
-    struct buf rest;
     bool there = false;
-    buf_init(&rest, SENT_MAX);
-    send_blocks(&rest, 1, BLOCKS, BLOCKS + 1);
-    send_end(&rest);
-    send_put(&rest, "visitors/after", CLIENT_ANY);
-    send_blocks(&rest, 2, 0, 2);
-    send_end(&rest);
-    (void)sim_client_send(g->client, rest.bytes, rest.size);
-    buf_release(&rest);
+    send_blocks(g->talk, 1, BLOCKS, BLOCKS + 1);
+    send_end(g->talk);
+    send_put(g->talk, "visitors/after", CLIENT_ANY);
+    send_blocks(g->talk, 2, 0, 2);
+    send_end(g->talk);
     fixture_run_for(d, TURN_MS);
     script_expect(s, whole_or_absent(d, "visitors/half", 1, (BLOCKS + 1) * BLOCK, &there) && !there,
                   "an aborted put is stored, in part or whole");
@@ -166,10 +148,9 @@ void scenario_crowd(struct script *s) {
     uint64_t most = 0;
     CHECK(visitors);
     for (size_t i = 0; i < VISITORS && !s->failed; i++) {
-        buf_init(&visitors[i].payload, SENT_MAX);
-        send_put(&visitors[i].payload, "visitors/half", CLIENT_ANY);
-        send_blocks(&visitors[i].payload, 1, 0, BLOCKS);
-        visitor_connect(&visitors[i], d, 1);
+        struct talk *talk = visitor_connect(&visitors[i], d);
+        send_put(talk, "visitors/half", CLIENT_ANY);
+        send_blocks(talk, 1, 0, BLOCKS);
     }
     for (int i = 0; i < 300 && !s->failed; i++) {
         uint64_t bytes = clients_bytes(d);
@@ -203,8 +184,7 @@ void scenario_idle_burst(struct script *s) {
     size_t evicted = 0;
     CHECK(visitors);
     for (size_t i = 0; i < LOCAL_CONNS_MAX && !s->failed; i++) {
-        buf_init(&visitors[i].payload, SENT_MAX);
-        visitor_connect(&visitors[i], d, 1);
+        (void)visitor_connect(&visitors[i], d);
     }
     fixture_run_for(d, 100);
     struct fixture_call *put = fixture_send(d, 1, USER_PUT, "mine", 1000, CLIENT_ANY);
@@ -213,7 +193,7 @@ void scenario_idle_burst(struct script *s) {
                   "idle clients lock out status");
     script_expect(s, fixture_wait_response(d, put, TURN_MS) && put->result.status == 0, "idle clients lock out a put");
     for (size_t i = 0; i < LOCAL_CONNS_MAX; i++) {
-        evicted += visitors[i].client == NULL;
+        evicted += visitors[i].talk == NULL;
         visitor_end(&visitors[i]);
     }
     script_require(s, evicted > 0, "the node runs out of connection slots");
@@ -231,10 +211,9 @@ void scenario_deaf(struct script *s) {
     get.u.get.name = client_text_of("large");
     get.u.get.length = CLIENT_SIZE_UNKNOWN;
     for (size_t i = 0; i < DEAF && !s->failed; i++) {
-        visitors[i].deaf = true;
-        buf_init(&visitors[i].payload, SENT_MAX);
-        client_encode(&get, &visitors[i].payload);
-        visitor_connect(&visitors[i], d, 1);
+        struct talk *talk = visitor_connect(&visitors[i], d);
+        talk_stop_reading(talk);
+        talk_send(talk, &get);
     }
     fixture_run_for(d, 2000);
     struct fixture_call *read = fixture_send(d, 1, USER_GET, "large", 0, CLIENT_ANY);
@@ -262,16 +241,14 @@ void scenario_pipelines(struct script *s) {
     CHECK(visitors);
     script_expect(s, fixture_put(d, 1, "taken", 100) == 0, "a put fails without faults");
     for (uint32_t i = 0; i < VISITORS && !s->failed; i++) {
-        struct buf *payload = &visitors[i].payload;
-        buf_init(payload, SENT_MAX);
-        send_put(payload, i % 2 == 0 ? "taken" : "visitors/free", CLIENT_ABSENT);
-        send_blocks(payload, 100, 0, 3);
-        send_end(payload);
+        struct talk *talk = visitor_connect(&visitors[i], d);
+        send_put(talk, i % 2 == 0 ? "taken" : "visitors/free", CLIENT_ABSENT);
+        send_blocks(talk, 100, 0, 3);
+        send_end(talk);
         (void)snprintf(name, sizeof(name), "visitors/%" PRIu32, i);
-        send_put(payload, name, CLIENT_ANY);
-        send_blocks(payload, 101 + i, 0, 2);
-        send_end(payload);
-        visitor_connect(&visitors[i], d, 1);
+        send_put(talk, name, CLIENT_ANY);
+        send_blocks(talk, 101 + i, 0, 2);
+        send_end(talk);
     }
     fixture_run_for(d, 30000);
     for (uint32_t i = 0; i < VISITORS && !s->failed; i++) {
@@ -294,26 +271,44 @@ void scenario_pipelines(struct script *s) {
 void scenario_slow_put(struct script *s) {
     const struct fixture_options options = {.nodes = 3, .bits = 2, .settle_ms = SLOW_MS / 8};
     struct sim_fixture *d = sim_fixture_new(s, &options);
-    struct visitor visitor = {.client = NULL};
+    struct visitor visitor = {.talk = NULL};
     bool there = false;
-    buf_init(&visitor.payload, SENT_MAX);
-    send_put(&visitor.payload, "visitors/slow", CLIENT_ANY);
-    visitor_connect(&visitor, d, 1);
+    send_put(visitor_connect(&visitor, d), "visitors/slow", CLIENT_ANY);
     fixture_run_for(d, 1000);
     for (uint32_t i = 0; i < SLOW_BLOCKS && !s->failed; i++) {
-        buf_clear(&visitor.payload);
-        send_blocks(&visitor.payload, 7, i, i + 1);
-        if (i + 1 == SLOW_BLOCKS) {
-            send_end(&visitor.payload);
+        if (!visitor.talk) {
+            script_expect(s, false, "a slow client is disconnected");
+            break;
         }
-        script_expect(s, visitor.client != NULL, "a slow client is disconnected");
-        if (visitor.client) {
-            (void)sim_client_send(visitor.client, visitor.payload.bytes, visitor.payload.size);
+        send_blocks(visitor.talk, 7, i, i + 1);
+        if (i + 1 == SLOW_BLOCKS) {
+            send_end(visitor.talk);
         }
         fixture_run_for(d, SLOW_MS / SLOW_BLOCKS);
     }
     script_expect(s, whole_or_absent(d, "visitors/slow", 7, SLOW_BLOCKS * BLOCK, &there) && there,
                   "a slow put is not stored");
     visitor_end(&visitor);
+    fixture_end(d);
+}
+
+/* ---- old clients ------------------------------------------------------------------------------------------------- */
+
+void scenario_old_client(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1, .replicas = 1, .bits = 1});
+    struct raw_client *c = raw_connect(d, 1, 1);
+    const struct client_message rm = {.kind = CLIENT_RM, .u.put.name = client_text_of("visitors/kept")};
+    const struct client_message ls = {.kind = CLIENT_LS, .u.ls = {.prefix = client_text_of("visitors/"), .limit = 1}};
+    bool there = false;
+    c->next.protocol = SOCKET_PROTOCOL_OLDEST;
+    script_expect(s, raw_status(raw_put(c, "visitors/kept", CLIENT_ANY, 1, 100)) == 0, "a supported client is refused");
+
+    c->next.protocol = SOCKET_PROTOCOL_OLDEST - 1;
+    script_expect(s, raw_status(raw_put(c, "visitors/kept", CLIENT_ANY, 2, 100)) == ERR_REFUSED,
+                  "an old client stores");
+    script_expect(s, raw_status(raw_open(c, &rm)) == ERR_REFUSED, "an old client removes");
+    script_expect(s, raw_status(raw_open(c, &ls)) == ERR_REFUSED, "an old client gets a listing");
+    script_expect(s, whole_or_absent(d, "visitors/kept", 1, 100, &there) && there, "an old client changes a file");
+    raw_close(c);
     fixture_end(d);
 }

@@ -69,7 +69,6 @@ void scenario_small_credit(struct script *s) {
 static struct raw_client *connect_without_key(struct sim_fixture *d, uint32_t node) {
     struct raw_client *c = raw_connect(d, node, (uint8_t)node);
     c->next.plain_only = true;
-    c->next.protocol = SOCKET_PROTOCOL_NEWEST;
     return c;
 }
 

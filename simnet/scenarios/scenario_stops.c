@@ -474,7 +474,7 @@ void scenario_planned_drain(struct script *s) {
         }
         tick_drain(run, has_notice);
         if (ms % 200 == 0 && !leaver->left) { /* as 'shoal drain' does */
-            (void)fixture_exchange(d, 1, &(const struct client_message){.kind = CLIENT_SWARM_ID});
+            (void)fixture_exchange(d, 1, &(const struct client_message){.kind = CLIENT_PEER_PATHS});
         }
     }
     script_expect(s, leaver->left, "a drain does not end");

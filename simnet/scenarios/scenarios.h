@@ -620,7 +620,7 @@
     X(client_locks, "client-locks", "locks, semaphores and elections of clients that crash and fail over")             \
     X(client_versions, "client-versions", "versions and object locks, under every kind of removal")                    \
     X(client_buckets, "client-buckets", "a bucket that is created and deleted while objects are stored")               \
-    X(client_kinds, "client-kinds", "a bucket that changes its kind under old and new clients (I20)")                  \
+    X(client_kinds, "client-kinds", "a bucket that changes its kind under its clients (I20)")                          \
     X(client_followers, "client-followers", "no change of a flat bucket is missing from its changed names")            \
     X(client_tree_followers, "client-tree-followers", "no change of a mount is missing from the changed names")        \
     X(client_barriers, "client-barriers", "barriers whose parties time out, crash and fail over")                      \
@@ -632,7 +632,7 @@
     X(verified_get, "verified-get", "I8, chunks and inline files that only their digests show to be wrong")            \
     X(peer_ranges, "peer-ranges", "I8, short ranges from holders that are intact, corrupt, dying, or have shards")     \
     X(peer_ranges_mixed, "peer-ranges-mixed", "I16, a node of the last release gets no request for a range")           \
-    X(client_retries, "client-retries", "I5, lost responses and failovers between old and new nodes")                  \
+    X(client_retries, "client-retries", "I5, lost responses and failovers between nodes")                              \
     X(client_mounts, "client-mounts", "I5, I6, names, data, locks and snapshots of mounts that crash and pause")       \
     X(client_rollbacks, "client-rollbacks", "rollbacks under mounts of a subdirectory with a default ACL")             \
     X(mount_rollback, "mount-rollback", "a rollback of a locked file, whose client ends after the first step")         \
@@ -669,7 +669,7 @@
     X(mount_slow_uplink, "mount-slow-uplink",                                                                          \
       "I7, a batch of writes whose first chunks expire before its last are stored")                                    \
     X(client_bandwidth, "client-bandwidth", "the transfers of a client share its bandwidth limit, within a tenth")     \
-    X(client_early, "client-early", "a starting node closes no connection, so it never seems old")                     \
+    X(client_early, "client-early", "a starting node closes no connection")                                            \
     X(client_files, "client-files", "I5, puts and gets that continue through another node")                            \
     X(client_uploads, "client-uploads", "multipart uploads and composed ranges of clients that crash and fail over")   \
     X(listing_model, "listing-model", "folders, versions and uploads with long keys, in pages of any size")            \
@@ -707,6 +707,7 @@
     X(idle_burst, "idle-burst", "I14, idle clients that take every connection slot just before a put")                 \
     X(deaf, "deaf", "I13, clients request a file and never read it, beside one that does")                             \
     X(pipelines, "pipelines", "I13, clients send the next put without waiting for the response")                       \
+    X(old_client, "old-client", "I20, a client below the oldest socket protocol is refused, and changes nothing")      \
     X(remote_login, "remote-login", "a login that works on every node at once, false keys, and a failed node")         \
     X(remote_offers, "remote-offers", "a remote put with prefixes skips its own chunks, and no others")                \
     X(remote_offers_tree, "remote-offers-tree", "a put into a file system fails if an offered chunk is missing")       \

@@ -1,5 +1,5 @@
-/* A connection with the one-request protocol of release 361ed56, for scenarios that control single messages. It neither
- * retries nor times out. raw_client.h is its multiplexed counterpart. */
+/* A connection that sends its messages in order, for scenarios that control single messages. It opens each request, and
+ * waits for credit. It neither retries nor times out. raw_client.h also controls the frames. */
 #ifndef SHOAL_TALK_H
 #define SHOAL_TALK_H
 
@@ -17,6 +17,7 @@ struct talk_events {
 struct talk;
 struct talk *talk_open(struct sim_host *h, const struct talk_events *events);
 void talk_send(struct talk *t, const struct client_message *m); /* Allowed before it is connected. */
+void talk_stop_reading(struct talk *t);                         /* Only before it is connected. */
 void talk_close(struct talk *t);
 
 #endif

@@ -36,7 +36,7 @@ struct bucket_workload {
 };
 
 static void expect_refusal(struct task *t, int status) {
-    if (status != 0 && status != ERR_VERSION && status != ERR_NO_BUCKET && status != ERR_REFUSED) {
+    if (status != 0 && status != ERR_NO_BUCKET && status != ERR_REFUSED) {
         task_expect_fault(t, status);
     }
 }

@@ -127,7 +127,7 @@ static struct client_op *follower_start(struct task *t, struct client *c) {
         buf_clear(&f->now.files);
         return client_list(c, NULL, &(const struct client_list_params){.scope = LISTING_FILES, .prefix = folder});
     }
-    const uint32_t wait_ms = client_changed_wait_ms(c, t->number % 2 == 0 ? 0 : WAIT_MS);
+    const uint32_t wait_ms = t->number % 2 == 0 ? 0 : WAIT_MS;
     const struct client_message request = {
         .kind = CLIENT_CHANGED,
         .u.ls = {.prefix = folder, .cursor = {f->cursor, sizeof(f->cursor)}, .wait_ms = wait_ms}};
@@ -198,9 +198,7 @@ static void followers_init(struct task_group *g) {
         round_init(&f->before);
         round_init(&f->now);
         task_add(g, &f->task, i == FOLLOWERS - 1 ? &slow : &type);
-        f->task.process->may_be_old = false;
     }
-    g->pool->needs_new_nodes = true;
 }
 
 static void followers_release(struct task_group *g) {

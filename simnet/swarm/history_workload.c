@@ -95,12 +95,6 @@ static struct client_op *with_deadline(struct client *c, struct client_op *op) {
     return op;
 }
 
-static void expect_fault_or_old_node(struct task *t, int status) {
-    if (status != ERR_VERSION) {
-        task_expect_fault(t, status);
-    }
-}
-
 /* ---- settings and compactions ------------------------------------------------------------------------------------ */
 
 static struct space_history draw_history(struct task *t) {
@@ -132,7 +126,7 @@ static void keeper_ended(struct task *t, int status) {
         all->exists = true;
         all->trimmed = MAX(all->trimmed, x->compaction);
     } else if (status != ERR_STALE) {
-        expect_fault_or_old_node(t, status);
+        task_expect_fault(t, status);
     } else if (!all->has_limits && x->compaction > all->compaction) {
         task_group_fail(t->group, "the first compaction up to revision %" PRIu64 " was refused", x->compaction);
     }
@@ -177,9 +171,6 @@ static struct client_op *writer_start(struct task *t, struct client *c) {
 static void writer_ended(struct task *t, int status) {
     struct history_task *x = (struct history_task *)t;
     struct history_workload *all = workload_of(t);
-    if (status == ERR_VERSION && x->is_large) {
-        return; /* The swarm has an older protocol. */
-    }
     if (status != 0) {
         task_expect_fault(t, status);
         return;
@@ -378,7 +369,7 @@ static void reader_ended(struct task *t, int status) {
     struct history_workload *all = workload_of(t);
     const struct space_response *summary = t->op ? client_keys_summary(t->op) : NULL;
     if (!summary || summary->status != status) {
-        expect_fault_or_old_node(t, status);
+        task_expect_fault(t, status);
         buf_release(&read->rows);
         return;
     }
@@ -519,7 +510,6 @@ static void history_init(struct task_group *g) {
     for (uint32_t i = 0; i < READERS; i++) {
         task_add(g, &all->readers[i].task, &reader);
     }
-    g->pool->needs_new_nodes = true;
 }
 
 static void history_release(struct task_group *g) {

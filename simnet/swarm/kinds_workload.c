@@ -1,5 +1,5 @@
-/* An owner keeps deleting one bucket and creating it as another kind. Writers with different keys, with none, and of
- * older releases each store a file in it, read that back and remove it.
+/* An owner keeps deleting one bucket and creating it as another kind. Writers with different keys, or with none,
+ * each store a file in it, read that back and remove it.
  *
  * A bucket that holds a file cannot be deleted, so the checks need no model of the owner: an acknowledged file can be
  * read, a refused one never appears, and the bucket that holds a file is of a kind that should have accepted it. */
@@ -52,10 +52,9 @@ static bool draws(struct task *t, enum sim_switch feature, uint32_t one_in) {
     return switch_is_on(t->group->pool->swarm, feature) && prng_below(&t->prng, one_in) == 0;
 }
 
-/* An old client gets ERR_REFUSED in place of a status that it does not know. */
 static bool is_refusal(int status) {
-    return status == ERR_ENCRYPTED || status == ERR_DENIED || status == ERR_REFUSED || status == ERR_VERSION ||
-           status == ERR_LAYOUT || status == ERR_NO_BUCKET;
+    return status == ERR_ENCRYPTED || status == ERR_DENIED || status == ERR_REFUSED || status == ERR_LAYOUT ||
+           status == ERR_NO_BUCKET;
 }
 
 /* ---- the owner --------------------------------------------------------------------------------------------------- */
@@ -166,12 +165,12 @@ static struct client_op *start_put(struct kind_writer *w, struct client *c) {
     w->fates[++w->puts] = FATE_UNKNOWN;
     memset(content, w->puts, body.size);
     buf_init(&summary, SYSTEM_SUMMARY_MAX);
-    w->has_sse = w->key == 0 && !w->task.process->may_be_old && draws(&w->task, SWITCH_SSE, 2);
+    w->has_sse = w->key == 0 && draws(&w->task, SWITCH_SSE, 2);
     if (w->has_sse) {
         s3_record_summary_encode(&(const struct s3_record_summary){.encrypted = true}, &summary);
         m.u.put.attributes.system = (struct system_part){.summary = summary.bytes, .summary_size = summary.size};
     }
-    client_protect_sse(c, !w->task.process->may_be_old && draws(&w->task, SWITCH_SSE, 2));
+    client_protect_sse(c, draws(&w->task, SWITCH_SSE, 2));
     struct client_op *op = client_file_request(c, NULL, &m, &body);
     client_protect_sse(c, false); /* Other workloads share the client. */
     buf_release(&summary);
@@ -222,7 +221,7 @@ static void put_ended(struct kind_writer *w, int status) {
     if (status == 0) {
         w->fates[w->puts] = FATE_STORED;
         w->task.group->completed++;
-        w->step = w->task.process->may_be_old ? WRITER_READ : WRITER_KIND; /* An old client has no such request. */
+        w->step = WRITER_KIND;
     } else if (is_refusal(status)) {
         w->fates[w->puts] = FATE_REFUSED;
     } else if (status != ERR_FULL && status != ERR_ABORTED) {
@@ -233,9 +232,6 @@ static void put_ended(struct kind_writer *w, int status) {
 static void kind_read(struct kind_writer *w, int status) {
     const struct client_message *m;
     w->step = WRITER_READ;
-    if (status == ERR_VERSION) {
-        return; /* The client takes a restarting node for an old one. */
-    }
     if (status != 0 || client_call_next(w->task.op, &m, NULL) != 0) {
         task_expect_fault(&w->task, status);
         return;
@@ -259,10 +255,8 @@ static void file_read(struct kind_writer *w, int status) {
         } else if (is_stored && w->read != w->puts && w->fates[w->read] != FATE_UNKNOWN) {
             task_group_fail(w->task.group, "put %u of %s succeeded, but an earlier one is stored", w->puts, w->name);
         }
-    } else if (status == ERR_VERSION || status == ERR_STALE || status == ERR_DENIED) {
-        /* The node has missed the upgrade, a late put has replaced the file, or the client takes a restarting node for
-         * an old one and so gets no ciphertext. */
-        return;
+    } else if (status == ERR_STALE) {
+        return; /* A late put has replaced the file. */
     } else if (status != ERR_NOT_FOUND && !is_refusal(status)) {
         task_expect_fault(&w->task, status);
     } else if (is_stored) {
@@ -293,15 +287,13 @@ static void writer_ended(struct task *t, int status) {
     }
 }
 
-/* The last writer may be old. Before protocol 11 an ordinary bucket accepts sealed files, so the writers have keys only
- * in a swarm that has begun with it. */
 static void kinds_workload_init(struct task_group *g) {
     static const struct task_type owner = {.start = owner_start, .ended = owner_ended, .pause_us = SIM_SECOND / 3};
     static const struct task_type writer = {
         .start = writer_start, .progress = writer_progress, .ended = writer_ended, .pause_us = SIM_SECOND / 3};
     struct kinds_workload *l = (struct kinds_workload *)g;
     const struct swarm *swarm = g->pool->swarm;
-    const bool has_keys = switch_is_on(swarm, SWITCH_BUCKET_KEYS) && !swarm->mixed;
+    const bool has_keys = switch_is_on(swarm, SWITCH_BUCKET_KEYS);
     task_add_to(g, &l->owner.task, &owner, 0);
     for (uint32_t i = 0; i < WRITERS; i++) {
         struct kind_writer *w = &l->writers[i];
@@ -309,7 +301,6 @@ static void kinds_workload_init(struct task_group *g) {
         (void)snprintf(w->name, sizeof(w->name), BUCKET "/%u", (unsigned)i);
         w->key = has_keys && i <= KEYRINGS_KEYS ? (uint8_t)i : 0;
         w->task.process->keyring = keyring_with(w->key);
-        w->task.process->may_be_old &= i == WRITERS - 1;
     }
 }
 

@@ -277,9 +277,6 @@ static void lock_reader_read(struct program *p, const struct shoal_fs_result *r)
 static void lock_reader_run(struct program *p, const struct shoal_fs_result *r) {
     switch (p->s.step) {
     case 0:
-        if (!client_nodes_check_puts(p->s.mount->client)) {
-            break; /* The swarm is older than protocol 12. */
-        }
         p->s.file = MOUNT_LOCKED_CELL;
         p->s.mount = mount_new(p->s.mount->client, MOUNTS_BUCKET,
                                &(const struct shoal_fs_options){.waits = true, .is_reader = true});

@@ -42,13 +42,6 @@ static struct kernel *kernel_of(struct task *t, struct client *c) {
     return k;
 }
 
-/* Until its first response, a client cannot tell a node that lags or fails from one that is too old. */
-static void expect_fault(struct task *t, int status, bool is_new) {
-    if (status != ERR_VERSION || !is_new) {
-        task_expect_fault(t, status);
-    }
-}
-
 /* ---- the setup --------------------------------------------------------------------------------------------------- */
 
 static struct client_op *configure_bucket(const struct mounts *m, struct client *c) {
@@ -85,7 +78,7 @@ static void founder_ended(struct task *t, int status) {
     struct mounts *m = (struct mounts *)t->group;
     const struct shoal_fs_result *r = status == 0 && m->founded >= SETUP_TOP ? mount_result(t->op) : NULL;
     if ((status != 0 && status != ERR_EXISTS) || (r && r->error != 0)) {
-        expect_fault(t, r ? r->status : status, true);
+        task_expect_fault(t, r ? r->status : status);
         m->founded = m->founded < SETUP_TOP ? m->founded : SETUP_TOP;
     } else {
         if (r) {
@@ -171,11 +164,9 @@ static bool has_fault(struct program *p, const struct shoal_fs_result *r) {
         return true; /* This node has not yet learned of the upgrade that another has reported. */
     }
     if (r->status != 0) {
-        expect_fault(&p->task, r->status, !p->kernel->has_responded);
+        task_expect_fault(&p->task, r->status);
         return true;
     }
-    const bool may_be_local = p->s.call.kind == SHOAL_FS_OPENDIR || p->s.call.kind == SHOAL_FS_RELEASE;
-    p->kernel->has_responded |= !may_be_local;
     if ((r->error == EIO && p->type->loses_locks) ||
         ((r->error == EIO || r->error == ENOSPC) && p->s.call.kind == SHOAL_FS_WRITE)) {
         return true;
@@ -228,7 +219,6 @@ static void mounts_init(struct task_group *g) {
     if (prng_chance(&g->prng, PRNG_MILLION / 2)) {
         m->page_start = MOUNT_PART - (uint32_t)prng_below(&g->prng, 3) * MOUNT_PAGE_CELLS / 2 * MOUNT_CELL_STRIDE;
     }
-    g->pool->needs_new_nodes = true;
     if (g->pool->swarm->coded) { /* No file is written before the bucket has this policy. */
         storage_draw(0, &g->prng, &m->policy);
         (void)snprintf(m->policy.name, sizeof(m->policy.name), MOUNTS_BUCKET "/");

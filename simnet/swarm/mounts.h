@@ -42,7 +42,6 @@ struct kernel_file {
 struct kernel {
     uint32_t start; /* Of its process. */
     struct client_op *mount;
-    bool has_responded;
     struct kernel_file files[MOUNT_FILES];
     /* A kernel may apply a result late, so this lasts until the latest time that shoal_fs.h allows. */
     struct {

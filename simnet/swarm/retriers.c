@@ -1,4 +1,4 @@
-/* Clients that lose many responses, and fail over between old and new nodes. Each transaction adds 1 to a key that no
+/* Clients that lose many responses, and fail over between nodes. Each transaction adds 1 to a key that no
  * other one uses, so a response with another value shows that a retry was applied twice. The clients start together,
  * so that one idempotency key is still retried while a higher one is in use. */
 #include <inttypes.h>

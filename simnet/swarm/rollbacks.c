@@ -218,7 +218,7 @@ static void actor_ended(struct task *t, int status) {
     if (r.status == 0 && !may_fail(a->step, r.error)) {
         task_group_fail(&w->group, "step %d fails with errno %d", a->step, r.error);
     }
-    if (r.status != 0 && r.status != ERR_VERSION) { /* A new client takes a node that lags for an old one. */
+    if (r.status != 0) {
         task_expect_fault(t, r.status);
     }
     a->step = a->step == WRITE ? RELEASE : MIN(a->step, CHOOSE);
@@ -227,7 +227,6 @@ static void actor_ended(struct task *t, int status) {
 static void rollbacks_init(struct task_group *g) {
     static const struct task_type type = {.start = actor_start, .ended = actor_ended, .pause_us = 150 * SIM_MS};
     struct rollbacks *w = (struct rollbacks *)g;
-    g->pool->needs_new_nodes = true;
     for (uint32_t i = 0; i < ACTORS; i++) {
         w->actors[i].step = i == 0 ? MAKE_BUCKET : CHOOSE;
         task_add(g, &w->actors[i].task, &type);

@@ -137,48 +137,26 @@ void task_add(struct task_group *g, struct task *t, const struct task_type *type
 
 /* ---- processes --------------------------------------------------------------------------------------------------- */
 
-/* Failovers go round the hosts, so a retry goes from a new node to the old one, the reverse, or between new ones. */
 static void start_unreliable_process(struct task_process *p) {
     const uint32_t count = p->pool->swarm->count, first = (uint32_t)prng_below(&p->prng, count);
     p->host_count = COUNT_OF(p->hosts);
     for (uint32_t i = 0; i < p->host_count; i++) {
         p->hosts[i] = 1 + (first + i) % count;
     }
-    const uint32_t old = p->hosts[prng_below(&p->prng, p->host_count)];
-    const struct sim_driver_params params = {.hosts = p->hosts,
-                                             .host_count = p->host_count,
-                                             .retry_ms = CLIENT_RETRY_MS,
-                                             .plain_hosts = (uint64_t)1 << old % 64,
-                                             .ready = op_ready,
-                                             .ctx = p};
+    const struct sim_driver_params params = {
+        .hosts = p->hosts, .host_count = p->host_count, .retry_ms = CLIENT_RETRY_MS, .ready = op_ready, .ctx = p};
     p->driver = sim_driver_new(sim_of(p), &params);
     sim_driver_cut(p->driver, UNRELIABLE_CUT_CHANCE, p->pool->faulty ? UINT32_MAX : 0);
 }
 
-static void set_age(struct task_process *p, uint64_t age, struct sim_driver_params *params) {
-    if (age == 0 && !p->pool->needs_new_nodes) {
-        params->plain_hosts = UINT64_MAX;
-    } else if (age == 1 && !p->pool->needs_new_nodes) {
-        params->plain_hosts = prng_u64(&p->prng);
-    } else if (age <= 3) {
-        params->socket_protocol = SOCKET_PROTOCOL_CHUNKS; /* Release 0.3.0. */
-    } else if (age == 4) {
-        params->socket_protocol = SOCKET_PROTOCOL_PLAIN_ONLY; /* Release 0.4.0. */
-    }
-}
-
 static void start_ordinary_process(struct task_process *p) {
     const bool fails_over = prng_chance(&p->prng, PRNG_MILLION / 2);
-    const uint64_t age = prng_below(&p->prng, 8);
     p->host_count = fails_over ? (uint32_t)prng_range(&p->prng, 2, 3) : 1;
     for (uint32_t i = 0; i < p->host_count; i++) {
         p->hosts[i] = 1 + (uint32_t)prng_below(&p->prng, p->pool->swarm->count);
     }
     struct sim_driver_params params = {.hosts = p->hosts, .host_count = p->host_count, .ready = op_ready, .ctx = p};
     params.retry_ms = fails_over || prng_chance(&p->prng, PRNG_MILLION / 2) ? CLIENT_RETRY_MS : 0;
-    if (p->may_be_old) {
-        set_age(p, age, &params);
-    }
     p->driver = sim_driver_new(sim_of(p), &params);
     if (p->keyring) {
         client_set_keyring(sim_driver_client(p->driver), p->keyring);
@@ -192,9 +170,6 @@ static void start_process(struct task_process *p) {
     p->resumes_us = 0;
     p->starts++;
     (p == &p->pool->processes[UNRELIABLE_PROCESS] ? start_unreliable_process : start_ordinary_process)(p);
-    if (!p->pool->faulty) {
-        sim_driver_allow_multiplexing(p->driver); /* as task_pool_heal has done for its predecessor */
-    }
 }
 
 static void crash_process(struct task_process *p) {
@@ -256,7 +231,6 @@ void task_pool_init(struct task_pool *pool, struct swarm *w) {
     for (uint32_t i = 0; i < TASK_PROCESSES; i++) {
         struct task_process *p = &pool->processes[i];
         p->pool = pool;
-        p->may_be_old = switch_is_on(w, SWITCH_OLD_CLIENTS);
         prng_init(&p->prng, sim_seed(w->sim), PRNG_SCENARIO, POOL_STREAM + 1 + i);
         sim_event_init(&p->fault, fault_due, 0);
     }
@@ -281,7 +255,6 @@ void task_pool_heal(struct task_pool *pool) {
     for (struct task_process *p = pool->processes; p < pool->processes + TASK_PROCESSES; p++) {
         if (p->driver) {
             sim_driver_cut(p->driver, 0, 0);
-            sim_driver_allow_multiplexing(p->driver);
             suspend_process(p);
         }
     }

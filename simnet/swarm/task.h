@@ -23,7 +23,7 @@ struct task_type {
     void (*ended)(struct task *t, int status);
     uint64_t pause_us; /* Mean pause between operations. */
     bool background;   /* It continues after its group has stopped. */
-    bool unreliable;   /* Its process loses many responses, and fails over between one old node and two new ones. */
+    bool unreliable;   /* Its process loses many responses, and fails over between three nodes. */
 };
 
 struct task_process {
@@ -31,7 +31,6 @@ struct task_process {
     struct prng prng;
     struct sim_driver *driver;
     const struct client_keyring *keyring; /* May be NULL. */
-    bool may_be_old;                      /* It may use the socket protocol of an earlier release. */
     uint32_t hosts[3], host_count;
     struct event fault;
     uint64_t resumes_us;
@@ -41,8 +40,7 @@ struct task_process {
 
 struct task_pool {
     struct swarm *swarm;
-    bool faulty;          /* Its processes have faults. */
-    bool needs_new_nodes; /* A workload sends requests that release 361ed56 lacks. */
+    bool faulty; /* Its processes have faults. */
     uint64_t fault_gap_us;
     struct task_process processes[TASK_PROCESSES];
 };

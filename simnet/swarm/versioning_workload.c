@@ -180,15 +180,14 @@ static void versioning_client_progress(struct task *t) {
     }
 }
 
-/* A response without multiplexing has no system part. */
 static void check_read(const struct versioning_client *x) {
     const struct client_message *head;
     (void)client_get_head(x->task.op, &head);
     const struct system_part *s = &head->u.head.attributes.system;
     if (x->before.removed) {
         task_group_fail(x->task.group, "a removed version has returned");
-    } else if (!system_is_blank(s) && (s->summary_size != sizeof(uint64_t) || get_u64(s->summary) != x->before.tag ||
-                                       s->revision < x->before.updates || s->lock.until_ms != x->before.until_ms)) {
+    } else if (s->summary_size != sizeof(uint64_t) || get_u64(s->summary) != x->before.tag ||
+               s->revision < x->before.updates || s->lock.until_ms != x->before.until_ms) {
         task_group_fail(x->task.group, "a version has lost its system part, its lock or a change in place");
     }
 }
@@ -228,10 +227,7 @@ static void step_succeeded(struct versioning_client *x) {
 static bool is_expected(const struct versioning_client *x, int status) {
     const bool may_be_locked = x->target->locked && x->step >= ARCHIVE_REMOVE;
     switch (status) {
-    case ERR_VERSION: /* The swarm is not upgraded yet. */
-        return true;
     case ERR_LOCKED:
-    case ERR_REFUSED: /* ERR_LOCKED on a connection without multiplexing. */
         return may_be_locked;
     case ERR_TOO_LARGE:
         return x->step == ARCHIVE_PURGE;

@@ -406,13 +406,12 @@ static void send_request(struct worker *w) {
     draw_request(w);
     w->request.failover = prng_below(&w->prng, 2) ? 1 + (uint32_t)prng_below(&w->prng, l->swarm->count) : 0;
     const bool is_unusual = prng_below(&w->prng, 4) == 0;
-    w->request.plain = is_unusual && !w->request.failover;
     w->request.cuts = is_unusual && w->request.failover;
     if (l->interrupts && w->request.failover) {
         draw_interruption(w);
     }
     const bool is_read = w->request.kind == USER_GET || w->request.kind == USER_STAT || w->request.kind == USER_LIST;
-    if (is_read && !w->request.plain && switch_is_on(l->swarm, SWITCH_STALE_READS)) {
+    if (is_read && switch_is_on(l->swarm, SWITCH_STALE_READS)) {
         w->request.stale = prng_chance(&w->prng, STALE_CHANCE);
     }
     if (!history_has_space(l->history, w->name)) {

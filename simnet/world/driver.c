@@ -21,7 +21,7 @@ struct driver_socket {
     struct sim_client *client; /* NULL once the world has closed the socket. */
     struct buf input;          /* Received, but not yet passed to the core. */
     bool connected, writable;
-    bool refuses_multiplex, has_received, has_mapped;
+    bool has_mapped;
     int status; /* A failure not yet passed to the core, or 0. */
     LIST_ENTRY(driver_socket) link;
 };
@@ -34,7 +34,6 @@ struct sim_driver {
     uint64_t suspended_until_us;
     struct prng prng;
     uint32_t cut_chance, cuts_left;
-    bool cut_negotiation; /* The last read was its connection's first, and was cut. */
     bool running, freed;
     LIST_HEAD(, driver_socket) sockets;
     LIST_ENTRY(sim_driver) link;
@@ -119,8 +118,6 @@ static void socket_open(struct sim_driver *d, const struct client_output *out) {
                                              .drained = socket_drained,
                                              .closed = socket_closed,
                                              .ctx = k};
-    k->refuses_multiplex =
-        !out->endpoint->remote && d->params.plain_hosts >> strtoul(out->endpoint->address, NULL, 10) % 64 & 1;
     k->client = dial(d->sim, out->endpoint, &events);
     if (!k->client) {
         k->status = ERR_UNREACHABLE;
@@ -140,18 +137,7 @@ static void socket_close(struct driver_socket *k) {
     }
 }
 
-static bool is_multiplex(const uint8_t *frame, size_t size) {
-    struct client_message m;
-    return client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, &m, NULL) == 0 &&
-           m.kind == CLIENT_MULTIPLEX;
-}
-
 static void socket_send(struct sim_driver *d, struct driver_socket *k, const uint8_t *bytes, size_t size) {
-    if (k->refuses_multiplex && k->client && is_multiplex(bytes, size)) {
-        sim_client_close(k->client);
-        return;
-    }
-    k->refuses_multiplex = false;
     size_t unsent = k->client ? sim_client_unsent(k->client) : SOCKET_BUFFER;
     size_t space = unsent < SOCKET_BUFFER ? SOCKET_BUFFER - unsent : 0;
     size = size < space ? size : space;
@@ -161,32 +147,13 @@ static void socket_send(struct sim_driver *d, struct driver_socket *k, const uin
     step(d, (struct client_event){.kind = CLIENT_EVENT_SENT, .conn = k->conn, .size = size});
 }
 
-/* Two negotiations in a row are never cut, because that is how a client recognizes release 0.1.0. */
 static void socket_maybe_cut(struct sim_driver *d, struct driver_socket *k) {
-    bool negotiates = !k->has_received, is_spared = negotiates && d->cut_negotiation;
-    bool cuts = !is_spared && d->cuts_left > 0 && prng_chance(&d->prng, d->cut_chance);
-    d->cut_negotiation = negotiates && cuts;
-    if (cuts) {
+    if (d->cuts_left > 0 && prng_chance(&d->prng, d->cut_chance)) {
         sim_note(d->sim, "a client's connection breaks");
         d->cuts_left--;
         k->input.size = prng_below(&d->prng, k->input.size);
         k->status = ERR_CLOSED;
     }
-    k->has_received = true;
-}
-
-/* A client keeps to the version that the response to MULTIPLEX names, so this lowers it there. */
-static void lower_protocol(struct driver_socket *k, uint8_t protocol) {
-    struct client_message m;
-    if (k->input.size <= FRAME_PREFIX_SIZE ||
-        client_decode(k->input.bytes + FRAME_PREFIX_SIZE, k->input.size - FRAME_PREFIX_SIZE, &m, NULL) != 0 ||
-        m.kind != CLIENT_RESULT || m.u.result.size != SOCKET_PROTOCOL_NEWEST) {
-        return;
-    }
-    m.u.result.size = protocol;
-    m.u.result.before = 0;
-    buf_clear(&k->input);
-    client_encode(&m, &k->input);
 }
 
 static void unmap_shared(void *memory) {
@@ -207,9 +174,6 @@ static void map_shared(struct sim_driver *d, struct driver_socket *k) {
 }
 
 static void socket_report(struct sim_driver *d, struct driver_socket *k) {
-    if (d->params.socket_protocol != 0 && !k->has_received) {
-        lower_protocol(k, d->params.socket_protocol);
-    }
     if (k->input.size > 0) {
         socket_maybe_cut(d, k);
     }
@@ -242,11 +206,6 @@ static void carry_out(struct sim_driver *d, const struct client_output *out) {
         break;
     case CLIENT_OUTPUT_SEND:
         socket_send(d, k, out->bytes, out->size);
-        break;
-    case CLIENT_OUTPUT_READ:
-        if (k->client) {
-            (out->reads ? sim_client_resume : sim_client_pause)(k->client);
-        }
         break;
     case CLIENT_OUTPUT_CLOSE:
         socket_close(k);
@@ -360,10 +319,6 @@ void sim_driver_block_sockets(struct sim_driver *d) {
 void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count) {
     d->cut_chance = chance;
     d->cuts_left = count;
-}
-
-void sim_driver_allow_multiplexing(struct sim_driver *d) {
-    d->params.plain_hosts = 0;
 }
 
 void sim_driver_disconnect(struct sim_driver *d) {

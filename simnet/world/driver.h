@@ -12,11 +12,9 @@ struct sim_driver_params {
     uint32_t host_count;
     const struct client_credentials *credentials; /* If set, the client is remote and uses `host_count` endpoints. */
     const struct client_endpoint *endpoints;
-    uint64_t retry_ms;    /* See struct client_params. */
-    uint64_t bandwidth;   /* Likewise. */
-    bool stale;           /* Likewise. */
-    uint64_t plain_hosts; /* Hosts (bit number % 64) that close the connection on MULTIPLEX, as release 361ed56 does. */
-    uint8_t socket_protocol; /* Unless 0, a local client sends only the fields of this version. */
+    uint64_t retry_ms;  /* See struct client_params. */
+    uint64_t bandwidth; /* Likewise. */
+    bool stale;         /* Likewise. */
     /* Called when a top-level operation can proceed. It may start and free operations, and free the driver. */
     void (*ready)(void *ctx, struct client_op *op); /* May be NULL. */
     /* Optional. Called when the world has ended, and has freed the driver with its operations. */
@@ -35,8 +33,6 @@ void sim_driver_suspend(struct sim_driver *d, uint64_t until_us);
 void sim_driver_block_sockets(struct sim_driver *d);
 /* From now on, each read breaks its connection with this chance (in millionths), at most `count` times in all. */
 void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count);
-/* Ends the effect of `plain_hosts` for new connections. */
-void sim_driver_allow_multiplexing(struct sim_driver *d);
 /* Breaks all connections now. Responses that the client has not read yet are lost. */
 void sim_driver_disconnect(struct sim_driver *d);
 

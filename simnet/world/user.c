@@ -496,7 +496,6 @@ void user_call(struct sim_host *h, const struct user_request *request, user_done
         sim_driver_new(c->sim, &(const struct sim_driver_params){.hosts = hosts,
                                                                  .host_count = request->failover ? 2 : 1,
                                                                  .retry_ms = request->failover ? CLIENT_RETRY_MS : 0,
-                                                                 .plain_hosts = request->plain ? UINT64_MAX : 0,
                                                                  .stale = request->stale,
                                                                  .ready = op_ready,
                                                                  .ended = world_ended,

@@ -54,7 +54,6 @@ struct user_request {
     enum client_upgrade_action upgrade;
     uint32_t replicas; /* REPLICAS */
     uint32_t failover; /* A second host that the client may use, or 0. */
-    bool plain;        /* The client treats the node as release 361ed56. */
     bool stale;        /* The client may read without a quorum. */
     uint32_t cuts;     /* At most this many of its connections break at random. */
     /* GET, and PUT with `gap_us`: the connection breaks once during the transfer, and the client then stops for this

@@ -2,10 +2,11 @@
 
     socket_exchange.py record PROGRAM NODE_DIR RECORDING
     socket_exchange.py replay NODE_DIR RECORDING
+    socket_exchange.py refuse NODE_DIR RECORDING
 
-Both run against the fixture `stopped`. A response that depends only on stored data must come back byte for byte. Any
-other must have the recorded shape: the same message kind, number of fields and field types. On a
-multiplexed connection, the order counts only within each request, and flow control is ignored.
+All run against the fixture `stopped`. A response that depends only on stored data must come back byte for byte. Any
+other must have the recorded shape: the same message kind, number of fields and field types. The order counts only
+within each request, and flow control is ignored. With `refuse`, every request must get the advice to upgrade its client.
 """
 
 import collections
@@ -24,9 +25,9 @@ import cbor2
 SOCKET = "shoal.sock"
 TIMEOUT_SECONDS = 60
 RESULT = 14  # The kind of the message whose first field is a status.
-RESULT_SIZE = 4  # The place of the field in which the response to MULTIPLEX has the newest socket protocol.
-MULTIPLEX = 46
-SELECT, CREDIT, PING, PONG = 48, 50, 51, 52
+VERSION_FIELDS = 4, 6  # The places of the socket's and the swarm's protocol in the response to MULTIPLEX.
+ERR_REFUSED = -15
+OPEN, SELECT, CREDIT, PING, PONG = 47, 48, 50, 51, 52
 
 # How the response is compared, the command, and its standard input.
 COMMANDS = [
@@ -152,15 +153,16 @@ def comparable(frame, compare):
 
 
 def as_of(recorded, frame):
-    """Lowers the protocol in a response to MULTIPLEX to the recorded one. Clients accept any that is newer."""
+    """Lowers the protocols in a response to MULTIPLEX to the recorded ones. Clients accept any that is newer."""
     old, new = cbor2.loads(recorded[4:]), cbor2.loads(frame[4:])
     if old[0] == new[0] == RESULT:
-        new[RESULT_SIZE] = min(old[RESULT_SIZE], new[RESULT_SIZE])
+        for field in VERSION_FIELDS:
+            new[field] = min(old[field], new[field])
     return frame[:4] + cbor2.dumps(new)
 
 
 class Responses:
-    """Sorts the frames that a node has sent by their request. Without multiplexing, all belong to request 0."""
+    """Sorts the frames that a node has sent by their request. The response to MULTIPLEX belongs to request 0."""
 
     def __init__(self):
         self.selected, self.frames = 0, collections.defaultdict(collections.deque)
@@ -183,7 +185,7 @@ class Responses:
 
 def find_difference(node_dir, exchange):
     expected, received = Responses(), Responses()
-    negotiates = cbor2.loads(bytes.fromhex(exchange["frames"][0][2:])[4:])[0] == MULTIPLEX
+    negotiates = True
     with connect(node_dir) as node:
         for line in exchange["frames"]:
             recorded = bytes.fromhex(line[2:])
@@ -216,5 +218,21 @@ def replay(node_dir, path):
     print(f"{len(exchanges)} connections replayed")
 
 
+def refuse(node_dir, path):
+    with open(path) as recording:
+        exchanges = json.load(recording)
+    for exchange in exchanges:
+        frames = [bytes.fromhex(line[2:]) for line in exchange["frames"] if line[0] == ">"]
+        messages = [cbor2.loads(frame[4:]) for frame in frames]
+        received = Responses()
+        with connect(node_dir) as node:
+            node.sendall(b"".join(frames))
+            for request in (message[1] for message in messages if message[0] == OPEN):
+                response = cbor2.loads(received.read(request, node)[4:])
+                if response[:2] != [RESULT, ERR_REFUSED] or "upgrade the client" not in response[2]:
+                    sys.exit(f"{exchange['command']}: received {response}")
+    print(f"{len(exchanges)} connections refused")
+
+
 if __name__ == "__main__":
-    {"record": record, "replay": replay}[sys.argv[1]](*sys.argv[2:])
+    {"record": record, "replay": replay, "refuse": refuse}[sys.argv[1]](*sys.argv[2:])

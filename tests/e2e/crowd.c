@@ -3,7 +3,7 @@
  *
  * Opens IDLE connections that send nothing, PUTS connections that send half of a 3 MiB file and stall, and GETS
  * connections that request NAME and read nothing. Prints "there" when all have sent as much as the node accepts; a node
- * with full buffers stops reading. After SECONDS, prints how many of each kind are still open, and exits.
+ * with full buffers grants no credit. After SECONDS, prints how many of each kind are still open, and exits.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,15 +17,20 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "crypto/minmax.h"
 #include "node/wire/client.h"
 
 #define HALF ((size_t)3 * 1024 * 1024 / 2)
 #define FEED_MS 100
+#define BLOCK 8192
 
 struct visitor {
     int fd;
     size_t sent;
     const struct buf *payload; /* the bytes to send */
+    size_t blocks;             /* DATA frames at the end of the payload */
+    uint64_t credit;           /* for their content, in total */
+    struct frame_reader responses;
 };
 
 static int dial(const char *path) {
@@ -40,31 +45,52 @@ static int dial(const char *path) {
     return fd;
 }
 
-static void send_put(struct buf *out) {
-    struct client_message m = {.kind = CLIENT_PUT};
-    m.u.put.name = client_text_of("half");
-    m.u.put.size = 2 * HALF;
-    client_encode(&m, out);
-    uint8_t *block = calloc(1, CLIENT_DATA_MAX);
-    struct client_message d = {.kind = CLIENT_DATA};
-    d.u.data.bytes = block;
-    d.u.data.size = CLIENT_DATA_MAX;
-    client_encode(&d, out);
-    client_encode(&d, out);
-    free(block);
-    out->size = out->size < HALF ? out->size : HALF;
+static void open_request(const struct client_message *request, struct buf *out) {
+    const struct multiplex_open open = {.id = 1, .window = UINT32_MAX, .protocol = SOCKET_PROTOCOL_NEWEST};
+    client_encode(&(const struct client_message){.kind = CLIENT_MULTIPLEX}, out);
+    client_encode(&(const struct client_message){.kind = CLIENT_OPEN, .u.open = open}, out);
+    client_encode(request, out);
+}
+
+/* Returns the size of a DATA frame. */
+static size_t send_put(struct buf *out) {
+    static const uint8_t block[BLOCK];
+    open_request(
+        &(const struct client_message){.kind = CLIENT_PUT, .u.put = {.name = client_text_of("half"), .size = 2 * HALF}},
+        out);
+    const size_t start = out->size;
+    for (size_t i = 0; i < HALF / BLOCK; i++) {
+        client_encode(&(const struct client_message){.kind = CLIENT_DATA, .u.data = {block, BLOCK}}, out);
+    }
+    return (out->size - start) / (HALF / BLOCK);
 }
 
 static void send_get(const char *name, struct buf *out) {
-    struct client_message m = {.kind = CLIENT_GET};
-    m.u.get.name = client_text_of(name);
-    m.u.get.length = CLIENT_SIZE_UNKNOWN;
-    client_encode(&m, out);
+    open_request(&(const struct client_message){.kind = CLIENT_GET,
+                                                .u.get = {.name = client_text_of(name), .length = CLIENT_SIZE_UNKNOWN}},
+                 out);
 }
 
-static void feed(struct visitor *g) {
-    while (g->payload && g->sent < g->payload->size) {
-        ssize_t n = send(g->fd, g->payload->bytes + g->sent, g->payload->size - g->sent, MSG_NOSIGNAL);
+static int take_credit(void *ctx, const uint8_t *frame, size_t size) {
+    struct client_message m;
+    if (client_decode(frame, size, &m, NULL) == 0 && m.kind == CLIENT_CREDIT) {
+        ((struct visitor *)ctx)->credit += m.u.control.bytes;
+    }
+    return 0;
+}
+
+static void read_credit(struct visitor *g) {
+    uint8_t bytes[256];
+    const ssize_t n = recv(g->fd, bytes, sizeof(bytes), 0);
+    if (n > 0) {
+        (void)frame_read(&g->responses, bytes, (size_t)n, take_credit, g);
+    }
+}
+
+static void feed(struct visitor *g, size_t frame_size) {
+    const size_t withheld = saturating_sub(g->blocks, g->credit / BLOCK) * frame_size;
+    while (g->payload && g->sent < g->payload->size - withheld) {
+        ssize_t n = send(g->fd, g->payload->bytes + g->sent, g->payload->size - withheld - g->sent, MSG_NOSIGNAL);
         if (n <= 0) {
             return;
         }
@@ -99,12 +125,15 @@ int main(int argc, char **argv) {
     struct buf put, get;
     buf_init(&put, 4 * HALF);
     buf_init(&get, CLIENT_NAME_MAX * 2);
-    send_put(&put);
+    const size_t frame_size = send_put(&put);
     send_get(argv[5], &get);
     for (size_t i = 0; i < idle + puts + gets; i++) {
         visitors[i].fd = dial(argv[1]);
         visitors[i].payload = i < idle ? NULL : i < idle + puts ? &put : &get;
-        feed(&visitors[i]);
+        visitors[i].blocks = visitors[i].payload == &put ? HALF / BLOCK : 0;
+        visitors[i].credit = MULTIPLEX_INITIAL_CREDIT;
+        frame_reader_init(&visitors[i].responses, FRAME_MAX);
+        feed(&visitors[i], frame_size);
     }
     printf("there\n");
     (void)fflush(stdout);
@@ -112,7 +141,8 @@ int main(int argc, char **argv) {
         const struct timespec pause = {.tv_nsec = FEED_MS * 1000000L};
         (void)nanosleep(&pause, NULL);
         for (size_t k = idle; k < idle + puts; k++) {
-            feed(&visitors[k]);
+            read_credit(&visitors[k]);
+            feed(&visitors[k], frame_size);
         }
     }
     printf("open: %u idle, %u puts, %u gets\n", count_open(visitors, idle), count_open(visitors + idle, puts),

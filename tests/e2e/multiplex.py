@@ -1,4 +1,4 @@
-"""Speaks the multiplexed socket protocol frame by frame, also as no library would: multiplex.py NODE_DIR CHECK..."""
+"""Speaks the socket protocol frame by frame, also as no library would: multiplex.py NODE_DIR CHECK..."""
 
 import collections
 import concurrent.futures
@@ -21,10 +21,15 @@ PUT, DATA, END, GET, HEAD, LS, LIST, STAT, STAT_REPLY, STATUS, STATUS_REPLY, RES
 TRANSACT, SPACE_REPLY, KEYS, WATCH, CHANGES = 29, 30, 31, 32, 33
 MULTIPLEX, OPEN, SELECT, CANCEL, CREDIT, PING, PONG = range(46, 53)
 COMMIT, FS_CHANGE, FS_SETXATTR = 39, 102, 40
-SHARED_DATA, FREE_SLOTS = 111, 112
+SHARED_DATA, FREE_SLOTS, SPACE_PAGE = 111, 112, 116
+SOCKET_PROTOCOL = 7
 NOT_FOUND, BUSY, TIMEOUT, VERSION = -4, -10, -12, -23
 INITIAL_CREDIT, MIB, UNKNOWN = 40 * 1024, 1024 * 1024, 2**64 - 1
 NO_VERSION = bytes(16)
+
+
+def opening(request, window=MIB, plain_only=False):
+    return [OPEN, request, window, 0, 0, False, False, plain_only, SOCKET_PROTOCOL]
 
 
 class Receiver(io.RawIOBase):
@@ -64,10 +69,10 @@ class Connection:
         frames = [cbor2.dumps(message) for message in messages]
         self.socket.sendall(b"".join(len(frame).to_bytes(4, "big") + frame for frame in frames))
 
-    def open(self, *messages, window=4 * MIB, later=()):
+    def open(self, *messages, window=4 * MIB):
         self.opened += 1
         self.credit[self.opened] = INITIAL_CREDIT
-        self.send([OPEN, self.opened, window, 0, 0, False, *later], *messages)
+        self.send(opening(self.opened, window), *messages)
         return self.opened
 
     def receive(self):
@@ -174,12 +179,12 @@ def check_interleaving():
     # One write fits in the socket. With many, this client could block while the node waits for it to read.
     pages = range(c.opened + 1, c.opened + 501)
     keys = [KEYS, "mux", 0, "a", "", "", 0, 1, False]
-    c.send(*(message for request in pages for message in ([OPEN, request, MIB, 0, 0, False], keys)))
-    assert all(c.next(request)[:2] == [SPACE_REPLY, 0] for request in pages)
+    c.send(*(message for request in pages for message in (opening(request), keys)))
+    assert all(c.next(request)[:2] == [SPACE_PAGE, 0] for request in pages)
 
 
 def check_violations():
-    first = [OPEN, 1, MIB, 0, 0, False]
+    first = opening(1)
     for frames in (
         [[STATUS]],
         [[DATA, b"x"]],
@@ -198,12 +203,10 @@ def check_violations():
 
 def check_shared_memory():
     body = os.urandom(MIB)
-    old, c = Connection(), Connection()
+    c = Connection()
     c.store("shared", body)
     for _ in range(40):
-        assert old.download(old.open(get("shared"))) == body
-        assert c.download(c.open(get("shared"), later=[False, False, 6])) == body
-    assert not old.input.raw.descriptors
+        assert c.download(c.open(get("shared"))) == body
     (memory,) = c.input.raw.descriptors
     try:
         os.ftruncate(memory, 0)
@@ -227,7 +230,7 @@ def check_no_shared_memory():
     c = Connection()
     c.store("unshared", body)
     for _ in range(40):
-        assert c.download(c.open(get("unshared"), later=[False, False, 6])) == body
+        assert c.download(c.open(get("unshared"))) == body
     assert not c.input.raw.descriptors
 
 
@@ -286,7 +289,7 @@ def check_unread_responses():
         assert worker.download(worker.open(get("unread/file"))) == body
     assert worker.next(worker.open([STATUS]))[0] == STATUS_REPLY
     assert_memory()
-    assert all(pages.next(request)[:2] == [SPACE_REPLY, 0] for request in listed)
+    assert all(pages.next(request)[:2] == [SPACE_PAGE, 0] for request in listed)
     for request in watched:
         await_value(watches, request, value)
 
@@ -396,7 +399,7 @@ def check_plain_only() -> None:
     c = Connection()
     frames = []
     for size in range(1, 21):
-        frames += [[OPEN, size, MIB, 0, 0, False, False, True], put("unseen/file"), [DATA, bytes(size)], [END]]
+        frames += [opening(size, plain_only=True), put("unseen/file"), [DATA, bytes(size)], [END]]
     c.send(*frames)
     c.close()
     c = Connection()

@@ -1,47 +1,48 @@
-"""Checks the version handshake and unknown requests on a node's socket: socket_versions.py NODE_DIR"""
+"""Checks how a node refuses old clients and unknown requests on its socket: socket_versions.py NODE_DIR"""
 
 import socket
 import sys
 
 import cbor2
 
-DATA, END, STATUS, STATUS_REPLY, RESULT, HELLO, HELLO_REPLY = 1, 2, 10, 11, 14, 40, 41
-GET, STAT, BUCKETS, BUCKETS_REPLY, BUCKET_KEY = 3, 8, 25, 26, 105
-ERR_VERSION = -23
+DATA, END, STATUS, STATUS_REPLY, RESULT, MULTIPLEX, OPEN, SELECT = 1, 2, 10, 11, 14, 46, 47, 48
+ERR_REFUSED, ERR_VERSION = -15, -23
+OLDEST = 7
 
 
-def send(connection, message):
-    frame = cbor2.dumps(message)
-    connection.sendall(len(frame).to_bytes(4, "big") + frame)
+def connect():
+    connection = socket.socket(socket.AF_UNIX)
+    connection.connect(sys.argv[1] + "/shoal.sock")
+    return connection
 
 
 def call(connection, *messages):
-    for message in messages:
-        send(connection, message)
-    size = int.from_bytes(connection.recv(4, socket.MSG_WAITALL), "big")
-    assert size > 0, f"the node closed the connection after {messages[0]}"
-    return cbor2.loads(connection.recv(size, socket.MSG_WAITALL))
+    frames = [cbor2.dumps(message) for message in messages]
+    connection.sendall(b"".join(len(frame).to_bytes(4, "big") + frame for frame in frames))
+    while True:
+        size = int.from_bytes(connection.recv(4, socket.MSG_WAITALL), "big")
+        assert size > 0, f"the node closed the connection after {messages}"
+        response = cbor2.loads(connection.recv(size, socket.MSG_WAITALL))
+        if response[0] != SELECT:
+            return response
 
 
-with socket.socket(socket.AF_UNIX) as node:
-    node.connect(sys.argv[1] + "/shoal.sock")
-    assert call(node, [200, "new"])[:2] == [RESULT, ERR_VERSION]
-    assert call(node, [201], [DATA, b"x" * 1000], [END])[:2] == [RESULT, ERR_VERSION]
-    assert call(node, [STATUS, "a later field"])[:2] == [RESULT, ERR_VERSION]
-    assert call(node, [STATUS])[0] == STATUS_REPLY
-    assert call(node, [HELLO, 1, 1])[:2] == [HELLO_REPLY, 1]
-    kind, version, _ = call(node, [HELLO, 1, 99])
-    assert kind == HELLO_REPLY and 2 <= version < 99
-    assert call(node, [HELLO, 98, 99])[:2] == [RESULT, ERR_VERSION]
-    assert call(node, [STATUS])[0] == STATUS_REPLY
+def opening(request, protocol=OLDEST):
+    return [OPEN, request, 65536, 0, 0, False, False, False, protocol]
 
-    # A response without multiplexing has no records, so the requests for one are refused.
-    for request in (
-        [BUCKETS, "b", True, True],
-        [BUCKET_KEY, "b", 0],
-        [STAT, "b/f", bytes(16), True],
-        [GET, "b/f", 0, 1, bytes(16), True],
-    ):
-        response = call(node, request)
-        assert response[0] == RESULT and "for an old release" in response[2], response
-    assert call(node, [BUCKETS, "", False])[0] == BUCKETS_REPLY
+
+def advises_upgrade(response):
+    return response[:2] == [RESULT, ERR_REFUSED] and "upgrade the client" in response[2]
+
+
+with connect() as node:
+    assert advises_upgrade(call(node, [STATUS]))
+
+with connect() as node:
+    assert call(node, [MULTIPLEX, bytes(16)])[:2] == [RESULT, 0]
+    assert call(node, opening(1), [200, "new"])[:2] == [RESULT, ERR_VERSION]
+    assert call(node, opening(2), [201], [DATA, b"x" * 1000], [END])[:2] == [RESULT, ERR_VERSION]
+    assert call(node, opening(3), [STATUS, "a later field"])[:2] == [RESULT, ERR_VERSION]
+    assert advises_upgrade(call(node, opening(4, OLDEST - 1), [STATUS]))
+    assert call(node, opening(5), [STATUS])[0] == STATUS_REPLY
+    assert call(node, opening(6, 99), [STATUS])[0] == STATUS_REPLY

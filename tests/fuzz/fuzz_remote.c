@@ -52,7 +52,6 @@ int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer) { *ret_buf
 size_t net_unsent(const struct net_conn *c) { return 0; }
 void net_pause(struct net_conn *c) {}
 void net_resume(struct net_conn *c) {}
-void net_set_read_limit(struct net_conn *c, size_t most) {}
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) { CHECK(!"admitted"); }
 void net_set_bulk(struct net_conn *c) { CHECK(!"admitted"); }
 void net_close(struct net_conn *c) { CHECK(!c->closed); c->closed = true; }

@@ -1,4 +1,5 @@
 /* Copying and composing files with invalid names, on a full disk, and concurrently. */
+#include "simnet/scenarios/talk.h"
 #include "tests/sim/swarm_use.h"
 
 #include "crypto/count_of.h"
@@ -44,51 +45,50 @@ static void compose_often(struct swarm *w, const char *name, const char *part) {
 /* ---- invalid names ----------------------------------------------------------------------------------------------- */
 
 struct request {
-    struct sim_client *client;
-    struct buf bytes;
+    struct talk *talk;
     bool responded;
 };
 
-static void send_request(void *ctx) {
-    struct request *q = ctx;
-    assert_int_equal(sim_client_send(q->client, q->bytes.bytes, q->bytes.size), 0);
-}
-
-static void note_response(void *ctx, const uint8_t *bytes, size_t size) {
-    (void)bytes;
-    ((struct request *)ctx)->responded = size > 0;
+static void note_response(void *ctx, const struct client_message *m, struct rows_reader *rows) {
+    (void)m;
+    (void)rows;
+    ((struct request *)ctx)->responded = true;
 }
 
 static void forget_client(void *ctx, int status) {
     (void)status;
-    ((struct request *)ctx)->client = NULL;
+    ((struct request *)ctx)->talk = NULL;
+}
+
+static bool can_encode(const struct client_message *m) {
+    struct buf frame;
+    buf_init(&frame, FRAME_MAX);
+    client_encode(m, &frame);
+    const bool fits = frame.error != ERR_TOO_LARGE;
+    buf_release(&frame);
+    return fits;
 }
 
 /* A request with a stream gets an empty one. */
 static void expect_response(struct swarm *w, const struct client_message *m) {
     struct request q = {.responded = false};
-    const struct sim_client_events events = {
-        .connected = send_request, .received = note_response, .closed = forget_client, .ctx = &q};
-    buf_init(&q.bytes, FRAME_MAX);
-    client_encode(m, &q.bytes);
-    if (q.bytes.error == ERR_TOO_LARGE) {
-        buf_release(&q.bytes);
-        return; /* the request cannot even be encoded */
+    const struct talk_events events = {.received = note_response, .closed = forget_client, .ctx = &q};
+    if (!can_encode(m)) {
+        return;
     }
+    q.talk = talk_open(swarm_node(w, 1)->host, &events);
+    talk_send(q.talk, m);
     if (m->kind == CLIENT_PUT || m->kind == CLIENT_COMPOSE || m->kind == CLIENT_TRANSACT) {
-        client_encode(&(const struct client_message){.kind = CLIENT_END}, &q.bytes);
+        talk_send(q.talk, &(const struct client_message){.kind = CLIENT_END});
     }
-    assert_int_equal(q.bytes.error, 0);
-    q.client = sim_client_open(swarm_node(w, 1)->host, &events);
-    while (!q.responded && q.client) {
+    while (!q.responded && q.talk) {
         sim_step(w->sim, sim_now_us(w->sim) + CALL_US);
     }
     assert_true(q.responded);
-    sim_client_close(q.client);
-    while (q.client) {
+    talk_close(q.talk);
+    while (q.talk) {
         sim_step(w->sim, sim_now_us(w->sim) + CALL_US);
     }
-    buf_release(&q.bytes);
 }
 
 /* Sends the request with `text` in each of its text fields in turn, and in all of them. */

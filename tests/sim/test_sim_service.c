@@ -123,11 +123,6 @@ static bool never_full(struct channel *a) {
     return false;
 }
 
-static void ignore_read(struct channel *a, size_t most) {
-    (void)a;
-    (void)most;
-}
-
 static void note_end(struct channel *a) {
     CONTAINER(a, struct fixture, channel)->cut_off = true;
 }
@@ -145,7 +140,7 @@ static void end_nothing(void *ctx, struct sim_host *h) {
 
 static void begin(struct fixture *f, enum access_class access) {
     static const struct channel_events events = {
-        .admit = admit_all, .respond = note_response, .is_full = never_full, .read = ignore_read, .cut_off = note_end};
+        .admit = admit_all, .respond = note_response, .is_full = never_full, .cut_off = note_end};
     const struct sim_program program = {.boot = boot_clock, .dead = end_nothing, .ctx = f};
     *f = (struct fixture){.principal.rights.access = access};
     f->sim = sim_new(&(const struct sim_options){.hosts = 1, .capacity_bytes = 1 << 20}, &program);
@@ -174,19 +169,6 @@ TEST(test_a_right_is_needed) {
     end(&f);
 }
 
-TEST(test_the_stream_of_a_refused_request_is_discarded) {
-    struct fixture f;
-    begin(&f, ACCESS_READ);
-    assert_int_equal(send_message(&f, CLIENT_PUT), 0);
-    assert_int_equal(f.status, ERR_DENIED);
-    assert_int_equal(send_message(&f, CLIENT_DATA), 0);
-    assert_int_equal(send_message(&f, CLIENT_STATUS), ERR_PROTOCOL);
-    assert_int_equal(send_message(&f, CLIENT_END), 0);
-    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
-    assert_int_equal(f.responses, 2);
-    end(&f);
-}
-
 TEST(test_the_last_slots_are_reserved_for_operators) {
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
@@ -198,17 +180,6 @@ TEST(test_the_last_slots_are_reserved_for_operators) {
     assert_int_equal(send_message(&f, CLIENT_PUT), 0);
     assert_int_equal(f.status, ERR_BUSY);
     assert_true(f.cut_off);
-    end(&f);
-}
-
-TEST(test_one_request_at_a_time) {
-    struct fixture f;
-    begin(&f, ACCESS_ADMIN);
-    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
-    assert_int_equal(send_message(&f, CLIENT_INVITE), ERR_PROTOCOL);
-    f.roster.invited(f.roster.ctx, 0, "ticket");
-    assert_int_equal(f.responses, 1);
-    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
     end(&f);
 }
 

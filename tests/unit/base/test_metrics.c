@@ -17,7 +17,7 @@ static char *text_of(const struct metrics *m) {
     uint8_t *text;
     size_t size;
     buf_init(&b, TEXT_MAX);
-    metrics_write_abridged(m, METRIC_OPERATIONS, &b);
+    assert_int_equal(metrics_write_page(m, 0, &b), 0);
     buf_append(&b, "", 1);
     assert_int_equal(b.error, 0);
     buf_detach(&b, &text, &size);
@@ -109,23 +109,6 @@ TEST(the_text_shows_the_counted_values) {
 }
 
 /* The service has 74 operations. */
-TEST(the_text_fits_after_every_kind_of_request) {
-    struct metrics *m = calloc(1, sizeof(*m));
-    (void)state;
-    assert_non_null(m);
-    for (unsigned i = 0; i < 80; i++) {
-        m->operation_names[i] = "space_compact";
-        m->operations[i][0] = m->operations[i][1] = 1000000000;
-        m->operation_duration[i].buckets[0] = 2000000000;
-    }
-    char *text = text_of(m);
-    has_line(text, "shoal_operations_total{operation=\"space_compact\",result=\"invalid\"} 1000000000");
-    has_line(text, "shoal_operations_waiting 0");
-    has_line(text, "shoal_operations_total{operation=\"space_compact\",result=\"timeout\"} 0");
-    free(text);
-    free(m);
-}
-
 TEST(pages_of_any_size_add_up_to_the_whole_text) {
     static struct metrics m;
     struct buf whole, page;
@@ -135,7 +118,7 @@ TEST(pages_of_any_size_add_up_to_the_whole_text) {
         m.operation_duration[i].buckets[0] = UINT64_MAX;
     }
     buf_init(&whole, 8 * (size_t)TEXT_MAX);
-    metrics_write_abridged(&m, METRIC_OPERATIONS, &whole);
+    assert_int_equal(metrics_write_page(&m, 0, &whole), 0);
 
     for (size_t size = 8192; size <= (size_t)TEXT_MAX; size *= 2) {
         size_t at = 0;

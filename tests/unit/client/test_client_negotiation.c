@@ -1,14 +1,11 @@
-/* A local client against a scripted node: when it takes the node for an older release, and for how long; and how it
- * looks up the keys of buckets. */
+/* A local client against a scripted node: the nodes and swarms that it refuses, and how it looks up the keys of
+ * buckets. */
 #include "cli/lib/core/spaces.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/keyring.h"
 #include "node/wire/protocol.h"
 #include "tests/unit/test.h"
-
-#define MINUTE_MS 60000
-#define PAUSE_MS 2000 /* longer than any before a retry */
 
 struct fixture {
     struct client *client;
@@ -73,11 +70,7 @@ static enum client_kind node_closes(struct fixture *f) {
 static enum client_kind node_sends(struct fixture *f, const struct client_message *m) {
     struct buf frame;
     buf_init(&frame, FRAME_MAX);
-    if (m->kind == CLIENT_BUCKETS_REPLY) {
-        client_encode_plain(m, &(const struct client_bucket){.name = {"b", 1}, .record.created_ms = 1}, 1, &frame);
-    } else {
-        client_encode(m, &frame);
-    }
+    client_encode(m, &frame);
     enum client_kind first =
         run(f, (struct client_event){
                    .kind = CLIENT_EVENT_RECEIVED, .conn = f->conn, .bytes = frame.bytes, .size = frame.size});
@@ -88,6 +81,12 @@ static enum client_kind node_sends(struct fixture *f, const struct client_messag
 static enum client_kind node_refuses(struct fixture *f, int status) {
     return node_sends(
         f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result = {status, .message = {"no", 2}}});
+}
+
+static void node_accepts(struct fixture *f, uint32_t socket_protocol, uint32_t swarm_protocol) {
+    (void)node_sends(f, &(const struct client_message){
+                            .kind = CLIENT_RESULT,
+                            .u.result = {.message = {"", 0}, .size = socket_protocol, .before = swarm_protocol}});
 }
 
 static int setup(void **state) {
@@ -106,72 +105,72 @@ static int teardown(void **state) {
     return 0;
 }
 
-TEST(only_the_second_closed_negotiation_means_an_old_node, setup, teardown) {
-    assert_int_equal(node_closes(*state), CLIENT_MULTIPLEX);
-    assert_int_equal(node_closes(*state), CLIENT_STAT);
+static void expect_failure(const struct fixture *f, int status, const char *advice) {
+    assert_int_equal(f->call->status, status);
+    assert_non_null(strstr(client_op_error(f->call), advice));
+    assert_int_equal(f->last.kind, CLIENT_MULTIPLEX);
 }
 
-TEST(a_node_that_has_multiplexed_never_seems_old_by_closing, setup, teardown) {
+TEST(a_node_of_the_previous_release_gets_the_request, setup, teardown) {
     struct fixture *f = *state;
-    (void)node_sends(f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.size = SOCKET_PROTOCOL_NEWEST});
-    (void)node_closes(f);
-    assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
-    assert_int_equal(node_closes(f), CLIENT_MULTIPLEX);
-    assert_int_equal(node_closes(f), CLIENT_MULTIPLEX);
-    assert_int_equal(f->call->status, ERR_CLOSED);
-    assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
+    node_accepts(f, SOCKET_PROTOCOL_OLDEST, PROTOCOL_OLDEST);
+    assert_int_equal(f->last.kind, CLIENT_STAT);
+    assert_int_equal(f->open.protocol, SOCKET_PROTOCOL_NEWEST);
 }
 
-TEST(broken_connections_do_not_blame_an_old_release_for_a_file_system, setup, teardown) {
-    struct fixture *f = *state;
-    const struct client_message request = {.kind = CLIENT_FS_QUERY, .u.fs.bucket = {"b", 1}};
-    client_op_free(f->call);
-    f->call = client_call(f->client, NULL, &(const struct client_call_params){.request = &request, .verb = "lookup"});
-    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
-    assert_int_equal(node_closes(f), CLIENT_MULTIPLEX);
-    assert_int_equal(node_closes(f), CLIENT_FS_QUERY);
-    (void)node_closes(f);
-    assert_int_equal(f->call->status, ERR_CLOSED);
+TEST(an_older_node_is_refused, setup, teardown) {
+    node_accepts(*state, SOCKET_PROTOCOL_OLDEST - 1, PROTOCOL_OLDEST);
+    expect_failure(*state, ERR_VERSION, "upgrade and restart the node");
 }
 
-TEST(a_version_error_means_an_old_node, setup, teardown) {
-    assert_int_equal(node_refuses(*state, ERR_VERSION), CLIENT_STAT);
+TEST(a_node_that_closes_the_connection_gets_no_request, setup, teardown) {
+    (void)node_closes(*state);
+    expect_failure(*state, ERR_CLOSED, "closed the connection");
 }
 
-TEST(an_overloaded_node_is_not_an_old_node, setup, teardown) {
+TEST(an_overloaded_node_is_tried_again, setup, teardown) {
     struct fixture *f = *state;
     assert_int_equal(node_refuses(f, ERR_BUSY), CLIENT_MULTIPLEX);
     assert_int_equal(f->call->status, ERR_BUSY);
     assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
 }
 
-TEST(a_later_request_negotiates_again, setup, teardown) {
+TEST(an_older_swarm_is_refused_until_its_upgrade, setup, teardown) {
     struct fixture *f = *state;
-    assert_int_equal(node_refuses(f, ERR_VERSION), CLIENT_STAT);
-    (void)node_refuses(f, ERR_NOT_FOUND);
-    assert_int_equal(f->call->status, ERR_NOT_FOUND);
-    f->now_ms += MINUTE_MS;
-    assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
+    node_accepts(f, SOCKET_PROTOCOL_OLDEST, PROTOCOL_OLDEST - 1);
+    expect_failure(f, ERR_VERSION, "'shoal upgrade finalize'");
+    (void)start_request(f);
+    node_accepts(f, SOCKET_PROTOCOL_OLDEST, PROTOCOL_OLDEST);
+    assert_int_equal(f->last.kind, CLIENT_STAT);
 }
 
-TEST(a_retried_change_does_not_stay_with_a_node_that_seemed_old, setup, teardown) {
+TEST(a_node_that_lags_behind_the_upgrade_is_only_unavailable, setup, teardown) {
     struct fixture *f = *state;
-    const struct client_message request = {.kind = CLIENT_RM, .u.put.name = {"b/f", 3}};
-    const struct client_call_params p = {
-        .request = &request, .verb = "rm", .effect = CLIENT_EFFECT_ONCE, .retry_ms = MINUTE_MS};
-    (void)node_sends(f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.size = SOCKET_PROTOCOL_NEWEST});
+    node_accepts(f, SOCKET_PROTOCOL_OLDEST, PROTOCOL_OLDEST);
+    (void)node_closes(f);
+    (void)start_request(f);
+    node_accepts(f, SOCKET_PROTOCOL_OLDEST, PROTOCOL_OLDEST - 1);
+    expect_failure(f, ERR_UNAVAILABLE, "retry");
+}
+
+static bool reaches_older_swarm(struct fixture *f, struct client_message request) {
     client_op_free(f->call);
-    f->call = client_call(f->client, NULL, &p);
+    f->call = client_call(f->client, NULL, &(const struct client_call_params){.request = &request, .verb = "test"});
     (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
-    assert_int_equal(f->last.kind, CLIENT_RM);
-    (void)node_closes(f);
-    f->now_ms += PAUSE_MS;
-    assert_int_equal(run(f, (struct client_event){.kind = CLIENT_EVENT_TICK}), CLIENT_MULTIPLEX);
-    (void)node_closes(f);
-    (void)node_closes(f);
-    f->first = CLIENT_RM;
-    f->now_ms += PAUSE_MS;
-    assert_int_equal(run(f, (struct client_event){.kind = CLIENT_EVENT_TICK}), CLIENT_MULTIPLEX);
+    node_accepts(f, SOCKET_PROTOCOL_OLDEST, PROTOCOL_OLDEST - 1);
+    return f->last.kind == request.kind;
+}
+
+TEST(an_older_swarm_gets_only_the_requests_that_lead_to_its_upgrade, setup, teardown) {
+    for (uint8_t action = 0; action < CLIENT_ACTIONS; action++) {
+        const struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = action};
+        assert_int_equal(reaches_older_swarm(*state, request),
+                         action == CLIENT_DISMISS || action == CLIENT_MAY_DISMISS);
+    }
+    assert_true(reaches_older_swarm(*state, (struct client_message){.kind = CLIENT_UPGRADE}));
+    assert_true(reaches_older_swarm(*state, (struct client_message){.kind = CLIENT_STATUS}));
+    assert_true(reaches_older_swarm(*state, (struct client_message){.kind = CLIENT_STATUS_DETAILS}));
+    assert_false(reaches_older_swarm(*state, (struct client_message){.kind = CLIENT_VOUCH}));
 }
 
 /* ---- the keys of buckets; this machine has one for the bucket "k" only ---- */
@@ -188,13 +187,11 @@ static int load_key(const char *bucket, struct bucket_key *out, char error[CLIEN
     return strcmp(bucket, "k") == 0 ? 0 : load_status;
 }
 
-static void use_keyring(struct fixture *f, uint64_t socket_protocol) {
+static void use_keyring(struct fixture *f) {
     static const struct client_keyring keyring = {.load = load_key};
-    const struct client_message accepted = {.kind = CLIENT_RESULT,
-                                            .u.result = {.message = {"", 0}, .size = socket_protocol}};
     load_status = ERR_NOT_FOUND;
     client_set_keyring(f->client, &keyring);
-    (void)node_sends(f, &accepted);
+    node_accepts(f, SOCKET_PROTOCOL_NEWEST, PROTOCOL_NEWEST);
 }
 
 static struct client_op *request(struct fixture *f, const struct client_message *m) {
@@ -212,7 +209,7 @@ static void node_responds(struct fixture *f, uint64_t id, const struct client_me
 TEST(without_a_key_a_request_is_sent_at_once, setup, teardown) {
     struct fixture *f = *state;
     const struct client_message refusal = {.kind = CLIENT_RESULT, .u.result = {ERR_ENCRYPTED, .message = {"no", 2}}};
-    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    use_keyring(f);
     const struct client_op *op = request(f, &plain_rm);
     assert_true(f->last.kind == CLIENT_RM && f->open.plain_only);
     assert_int_equal(keyring_busy_until_ms(f->client), 0);
@@ -221,33 +218,18 @@ TEST(without_a_key_a_request_is_sent_at_once, setup, teardown) {
     assert_non_null(strstr(client_op_error(op), "'shoal bucket key import b'"));
 }
 
-TEST(a_node_without_encryption_gets_no_field_that_it_would_refuse, setup, teardown) {
+TEST(changes_may_come_from_the_replica_of_the_node, setup, teardown) {
     struct fixture *f = *state;
-    use_keyring(f, SOCKET_PROTOCOL_CHUNKS);
-    (void)request(f, &plain_rm);
-    assert_true(f->last.kind == CLIENT_RM && !f->open.plain_only);
-}
-
-static bool sends_local_changes(struct fixture *f, uint32_t protocol) {
     const struct client_keys_params params = {.space = "s", .keys.span = SPACE_PREFIX, .revision = 7, .stale = true};
-    use_keyring(f, protocol);
+    use_keyring(f);
     assert_non_null(client_changes(f->client, NULL, &params));
     (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
-    assert_true(f->last.kind == CLIENT_SPACE_CHANGES && f->last.u.space.revision == 7);
-    return f->last.u.space.stale;
-}
-
-TEST(changes_may_come_from_the_replica_of_a_new_node, setup, teardown) {
-    assert_true(sends_local_changes(*state, SOCKET_PROTOCOL_LOCAL_CHANGES));
-}
-
-TEST(an_older_node_gets_a_linearizable_read_of_changes, setup, teardown) {
-    assert_false(sends_local_changes(*state, SOCKET_PROTOCOL_KINDS));
+    assert_true(f->last.kind == CLIENT_SPACE_CHANGES && f->last.u.space.revision == 7 && f->last.u.space.stale);
 }
 
 TEST(a_request_does_not_overtake_one_with_a_slower_lookup, setup, teardown) {
     struct fixture *f = *state;
-    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    use_keyring(f);
     (void)request(f, &keyed_rm);
     (void)request(f, &keyed_stat);
     assert_true(f->before.kind == CLIENT_BUCKET_KEY && f->last.kind == CLIENT_BUCKET_KEY);
@@ -259,7 +241,7 @@ TEST(a_request_does_not_overtake_one_with_a_slower_lookup, setup, teardown) {
 
 TEST(a_lookup_that_outlives_its_request_has_no_effect, setup, teardown) {
     struct fixture *f = *state;
-    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    use_keyring(f);
     struct client_op *late = request(f, &keyed_rm);
     const uint64_t lookup = f->open.id;
     client_op_set_deadline(late, ++f->now_ms);
@@ -277,23 +259,9 @@ TEST(a_lookup_that_outlives_its_request_has_no_effect, setup, teardown) {
     assert_int_equal(keyring_busy_until_ms(f->client), 0);
 }
 
-TEST(a_node_that_seems_old_does_not_discredit_a_key, setup, teardown) {
-    static const struct client_keyring keyring = {.load = load_key};
-    struct fixture *f = *state;
-    client_set_keyring(f->client, &keyring);
-    (void)node_closes(f);
-    assert_int_equal(node_closes(f), CLIENT_STAT);
-    (void)node_refuses(f, ERR_NOT_FOUND);
-    const struct client_op *op = request(f, &keyed_stat);
-    assert_int_equal(f->last.kind, CLIENT_BUCKET_KEY);
-    (void)node_closes(f);
-    assert_int_equal(op->status, ERR_VERSION);
-    assert_null(strstr(client_op_error(op), "forget"));
-}
-
 TEST(unreachable_keys_stop_only_buckets_that_were_never_plain, setup, teardown) {
     struct fixture *f = *state;
-    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    use_keyring(f);
     assert_int_equal(request(f, &plain_rm)->status, CLIENT_PENDING);
     load_status = ERR_UNREACHABLE;
     assert_int_equal(request(f, &plain_rm)->status, CLIENT_PENDING);
@@ -310,41 +278,12 @@ static bool keys_are_set(void) {
 static const struct client_master_keys master_keys = {.are_set = keys_are_set};
 static const struct client_keyring with_master_keys = {.master_keys = &master_keys};
 
-static void expect_no_guess(struct fixture *f, const struct client_keyring *keyring) {
-    client_set_keyring(f->client, keyring);
-    (void)node_closes(f);
-    assert_int_equal(node_closes(f), CLIENT_MULTIPLEX);
-    assert_int_equal(f->call->status, ERR_CLOSED);
-    assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
-}
-
-TEST(a_gateway_does_not_take_a_starting_node_for_an_old_one, setup, teardown) {
-    static const struct client_keyring keyring = {.is_of_gateway = true};
-    expect_no_guess(*state, &keyring);
-}
-
-TEST(a_client_with_master_keys_does_not_take_a_starting_node_for_an_old_one, setup, teardown) {
-    expect_no_guess(*state, &with_master_keys);
-}
-
-TEST(a_response_without_the_requested_record_is_an_error, setup, teardown) {
-    struct fixture *f = *state;
-    struct client_bucket bucket;
-    (void)node_refuses(f, ERR_VERSION);
-    (void)node_refuses(f, ERR_NOT_FOUND);
-    struct client_op *op = client_bucket_head(f->client, NULL, "b");
-    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
-    assert_int_equal(f->last.kind, CLIENT_BUCKETS);
-    (void)node_sends(f, &(const struct client_message){.kind = CLIENT_BUCKETS_REPLY});
-    assert_int_equal(client_buckets_next(op, &bucket), ERR_UNAVAILABLE);
-}
-
 TEST(a_put_is_not_sent_if_the_default_encryption_is_unreadable, setup, teardown) {
     struct fixture *f = *state;
     const struct client_message put = {.kind = CLIENT_PUT,
                                        .u.put = {.name = {"b/f", 3}, .condition = CLIENT_ABSENT, .size = 1}};
     const struct client_message refusal = {.kind = CLIENT_RESULT, .u.result = {ERR_DAMAGED, .message = {"no", 2}}};
-    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    use_keyring(f);
     client_set_keyring(f->client, &with_master_keys);
     const struct client_op *op = client_put(f->client, NULL, &put, true);
     (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
@@ -364,29 +303,22 @@ static void find_two_nodes(struct fixture *f, enum client_endpoint_origin second
     assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
 }
 
-/* Returns whether a node of this swarm gets the request. 0 stands for a node of release 0.6.0, which shows none. */
+/* Returns whether a node of this swarm gets the request. */
 static bool uses_node_of(struct fixture *f, uint8_t swarm) {
     assert_int_equal(f->before.kind, CLIENT_SWARM_ID);
-    if (swarm == 0) {
-        (void)node_refuses(f, ERR_VERSION);
-    } else {
-        (void)node_sends(f, &(const struct client_message){.kind = CLIENT_SWARM_ID_REPLY, .u.swarm_id = {swarm}});
-    }
+    (void)node_sends(f, &(const struct client_message){.kind = CLIENT_SWARM_ID_REPLY, .u.swarm_id = {swarm}});
     if (f->call->status == CLIENT_PENDING) {
-        (void)node_sends(
-            f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.size = SOCKET_PROTOCOL_NEWEST});
+        node_accepts(f, SOCKET_PROTOCOL_NEWEST, PROTOCOL_NEWEST);
     }
     return f->last.kind == CLIENT_STAT;
 }
 
 TEST(a_client_moves_only_to_a_node_that_shows_its_swarm, setup, teardown) {
-    for (uint8_t first = 0; first <= 1; first++) {
-        for (uint8_t second = 0; second <= 2; second++) {
-            find_two_nodes(*state, CLIENT_ENDPOINT_FOUND);
-            assert_true(uses_node_of(*state, first));
-            (void)node_closes(*state);
-            assert_int_equal(uses_node_of(*state, second), first == 1 && second == 1);
-        }
+    for (uint8_t second = 1; second <= 2; second++) {
+        find_two_nodes(*state, CLIENT_ENDPOINT_FOUND);
+        assert_true(uses_node_of(*state, 1));
+        (void)node_closes(*state);
+        assert_int_equal(uses_node_of(*state, second), second == 1);
     }
 }
 

@@ -89,6 +89,9 @@ static void release(struct fixture *f) {
     buf_release(&f->to_client);
 }
 
+static const struct client_message multiplexed = {
+    .kind = CLIENT_RESULT, .u.result = {.message = {"", 0}, .size = SOCKET_PROTOCOL_NEWEST, .before = PROTOCOL_NEWEST}};
+
 TEST(an_impostor_does_not_learn_the_clients_identity) {
     struct fixture f;
     (void)state;
@@ -161,7 +164,7 @@ TEST(a_revocation_leaves_the_outcome_of_a_sent_change_unknown) {
     struct client_op *read =
         client_call(f.client, NULL, &(const struct client_call_params){.request = &stat, .verb = "stat"});
     node_sends(&f, &access);
-    node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
+    node_sends(&f, &multiplexed);
     access.u.access.status = ERR_AUTH;
     access.u.access.message = client_text_of("revoked");
     node_sends(&f, &access);
@@ -187,7 +190,7 @@ TEST(a_refused_retry_leaves_the_outcome_of_an_idempotent_change_unknown) {
     shake_hands(&f, 1);
     struct client_op *change = client_call(f.client, NULL, &params);
     node_sends(&f, &access);
-    node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
+    node_sends(&f, &multiplexed);
     client_call_fail_over(change, ERR_CLOSED, NULL);
     advance(&f, 1000); /* ends the backoff */
     assert_int_equal(change->status, CLIENT_PENDING);
@@ -206,7 +209,7 @@ TEST(a_failed_repetition_leaves_the_outcome_of_a_transaction_unknown) {
     shake_hands(&f, 1);
     struct client_op *txn = client_txn(f.client, NULL, &params);
     node_sends(&f, &access);
-    node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
+    node_sends(&f, &multiplexed);
     client_op_fail(LIST_FIRST(&txn->children), ERR_UNSURE, "no response");
     advance(&f, 1);
     client_step(f.client, &(const struct client_event){.kind = CLIENT_EVENT_TICK, .now_ms = 3000}); /* ends the pause */
@@ -234,7 +237,7 @@ TEST(a_long_upload_is_retried_a_limited_number_of_times) {
     client_encode_rows(&access, &node, 1, &frame);
     assert_int_equal(session_send(f.node, frame.bytes, frame.size, node_reserve, &f.to_client), 0);
     deliver(&f);
-    node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
+    node_sends(&f, &multiplexed);
     struct client_op *op = client_call(f.client, NULL, &params);
     for (; op->status == CLIENT_PENDING && attempts < 100; attempts++) {
         size_t written = 0;

@@ -38,9 +38,17 @@ static void serve(struct fixture *f) {
     f->most = sum > f->most ? sum : f->most;
 }
 
+/* A source without a turn sends a little, to show that it needs one. */
+static size_t credit_of(const struct intake_source *source) {
+    if (source->state == INTAKE_QUIET) {
+        return INTAKE_SMALL;
+    }
+    return source->reserved;
+}
+
 /* Performs one read, if the sender is being read and has data. */
 static void send_some(struct fixture *f, struct sender *s) {
-    size_t size = intake_read_limit(&s->source), can = s->left - s->stops_at;
+    size_t size = credit_of(&s->source), can = s->left - s->stops_at;
     size = size < READ ? size : READ;
     size = size < can ? size : can;
     if (s->source.state == INTAKE_NONE || size == 0) {
@@ -71,8 +79,7 @@ static void one_round(struct fixture *f) {
 
 static void look_only(struct fixture *f) {
     intake_tick(&f->intake);
-    while (intake_unused(&f->intake)) {
-    }
+    intake_end_unused_turns(&f->intake);
     serve(f);
 }
 
@@ -207,7 +214,7 @@ TEST(no_sender_is_evicted_for_a_delay_of_the_node) {
     }
     assert_int_equal(f.intake.count, MANY);
     intake_pause(&f.intake, &f.senders[0].source, true);
-    assert_int_equal(intake_read_limit(&f.senders[0].source), 0);
+    assert_int_equal(credit_of(&f.senders[0].source), 0);
     for (int i = 0; i < 2 * INTAKE_IDLE_TICKS; i++) {
         look(&f);
     }

@@ -22,7 +22,6 @@ static const struct row {
     enum access_class access;
     size_t fields[2];
 } rows[CLIENT_KINDS] = {
-    [CLIENT_HELLO] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_LOGOUT] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_WHOAMI] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_HEALTH] = {ANY_NAMES, ACCESS_READ, {0}},
@@ -72,10 +71,8 @@ static const struct row {
     [CLIENT_SPACE_TERM] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
     [CLIENT_SPACE_COMPACT] = {NAMED, ACCESS_WRITE, {FIELD(space.name)}},
     [CLIENT_COMMIT] = {ANY_NAMES, ACCESS_WRITE, {0}},
-    [CLIENT_SWARM_ID] = {SWARM, ACCESS_READ, {0}},
     [CLIENT_STATUS] = {SWARM, ACCESS_READ, {0}},
     [CLIENT_STATUS_DETAILS] = {SWARM, ACCESS_READ, {0}},
-    [CLIENT_PEERS] = {SWARM, ACCESS_READ, {0}},
     [CLIENT_PEER_PATHS] = {SWARM, ACCESS_READ, {0}},
     [CLIENT_METRICS] = {SWARM, ACCESS_READ, {0}},
     [CLIENT_BANDWIDTH] = {SWARM, ACCESS_ADMIN, {0}},
@@ -103,7 +100,6 @@ static const struct row {
     [CLIENT_UPGRADE] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_INVITE] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_INVITE_CLIENT] = {SWARM, ACCESS_ADMIN, {0}},
-    [CLIENT_TICKETS] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_INVITES] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_REVOKE] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_RECORDS] = {SWARM, ACCESS_ADMIN, {0}},
@@ -124,7 +120,8 @@ TEST(every_request_kind_has_a_row_and_a_rule) {
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
         const struct operation *op = service_operation(kind);
         /* The connection handles MULTIPLEX itself, for every client. */
-        bool is_request = client_response_kind(kind) != CLIENT_NOTHING && kind != CLIENT_MULTIPLEX;
+        bool is_request =
+            client_response_kind(kind) != CLIENT_NOTHING && kind != CLIENT_MULTIPLEX && kind != CLIENT_SWARM_ID;
         if (is_request != (rows[kind].scope != 0) || is_request != (op && op->rule.names != 0)) {
             fail_msg("%s: each request needs a row in this file and a rule in its operation", client_kind_name(kind));
         }
@@ -182,9 +179,10 @@ TEST(every_request_follows_its_row) {
 TEST(a_monitor_gets_no_names_and_changes_nothing) {
     const struct access_rights monitor = {ACCESS_READ, ACCESS_MONITOR_PREFIXES};
     static const bool allowed[CLIENT_KINDS] = {
-        [CLIENT_HELLO] = true,      [CLIENT_LOGOUT] = true,  [CLIENT_WHOAMI] = true,         [CLIENT_ATTEST] = true,
-        [CLIENT_STATUS] = true,     [CLIENT_ARCS] = true,    [CLIENT_STATUS_DETAILS] = true, [CLIENT_PEERS] = true,
-        [CLIENT_PEER_PATHS] = true, [CLIENT_METRICS] = true, [CLIENT_NODE_METRICS] = true,   [CLIENT_HEALTH] = true};
+        [CLIENT_LOGOUT] = true,     [CLIENT_WHOAMI] = true,  [CLIENT_ATTEST] = true,
+        [CLIENT_STATUS] = true,     [CLIENT_ARCS] = true,    [CLIENT_STATUS_DETAILS] = true,
+        [CLIENT_PEER_PATHS] = true, [CLIENT_METRICS] = true, [CLIENT_NODE_METRICS] = true,
+        [CLIENT_HEALTH] = true};
     (void)state;
     assert_true(access_rights_valid(&monitor));
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {

@@ -32,6 +32,7 @@ struct fixture {
     pid_t child;
     struct buf in;
     struct client_message got;
+    uint64_t request; /* the id of the one that the command has selected */
     char out[OUTPUT_MAX];
     char err[OUTPUT_MAX];
 };
@@ -89,47 +90,31 @@ static inline int finish(struct fixture *f) {
 
 /* --- playing the node ------------------------------------------------------------------------------------------- */
 
-static inline bool begins_with_multiplex(int fd) {
-    uint8_t head[PREFIX_SIZE + 3];
-    return recv(fd, head, sizeof(head), MSG_PEEK) == sizeof(head) && head[PREFIX_SIZE + 1] == 0x18 &&
-           head[PREFIX_SIZE + 2] == CLIENT_MULTIPLEX;
-}
-
-/* The test plays a node of release 0.1.0, which closes the connection when a client asks for multiplexing. */
-static inline void accept_command(struct fixture *f) {
-    struct timeval limit = {.tv_sec = 5};
-    setsockopt(f->listener, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-    for (;;) {
-        f->fd = accept(f->listener, NULL, NULL);
-        assert_true(f->fd >= 0);
-        setsockopt(f->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-        if (!begins_with_multiplex(f->fd)) {
-            return;
-        }
-        close(f->fd);
-    }
-}
-
 static inline void read_exactly(struct fixture *f, size_t size) {
     uint8_t *at = buf_extend(&f->in, size);
     assert_non_null(at);
     assert_int_equal(recv(f->fd, at, size, MSG_WAITALL), size);
 }
 
-static inline const struct client_message *receive(struct fixture *f, enum client_kind kind) {
+static inline void read_message(struct fixture *f) {
     buf_clear(&f->in);
     read_exactly(f, PREFIX_SIZE);
     size_t size = get_u32(f->in.bytes);
     assert_in_range(size, 1, FRAME_MAX);
     read_exactly(f, size);
     assert_int_equal(client_decode(f->in.bytes + PREFIX_SIZE, size, &f->got, NULL), 0);
-    assert_int_equal(f->got.kind, kind);
-    return &f->got;
 }
 
 static inline void send_buf(struct fixture *f, struct buf *b) {
-    assert_int_equal(b->error, 0);
-    assert_int_equal(send(f->fd, b->bytes, b->size, MSG_NOSIGNAL), b->size);
+    struct buf frames;
+    buf_init(&frames, 2 * (PREFIX_SIZE + FRAME_MAX));
+    if (f->request != 0) {
+        client_encode(&(const struct client_message){.kind = CLIENT_SELECT, .u.control.id = f->request}, &frames);
+    }
+    buf_append(&frames, b->bytes, b->size);
+    assert_true(b->error == 0 && frames.error == 0);
+    assert_int_equal(send(f->fd, frames.bytes, frames.size, MSG_NOSIGNAL), frames.size);
+    buf_release(&frames);
     buf_release(b);
 }
 
@@ -137,6 +122,43 @@ static inline void respond(struct fixture *f, const struct client_message *m) {
     struct buf b;
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode(m, &b);
+    send_buf(f, &b);
+}
+
+/* Takes the next message of a request. The responses then belong to that request. */
+static inline const struct client_message *receive(struct fixture *f, enum client_kind kind) {
+    for (;;) {
+        read_message(f);
+        if (f->got.kind == CLIENT_OPEN) {
+            f->request = f->got.u.open.id;
+        } else if (f->got.kind == CLIENT_SELECT) {
+            f->request = f->got.u.control.id;
+        } else if (f->got.kind != CLIENT_CANCEL && f->got.kind != CLIENT_CREDIT) {
+            break;
+        }
+    }
+    assert_int_equal(f->got.kind, kind);
+    return &f->got;
+}
+
+static inline void accept_command(struct fixture *f) {
+    struct timeval limit = {.tv_sec = 5};
+    setsockopt(f->listener, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+    f->fd = accept(f->listener, NULL, NULL);
+    assert_true(f->fd >= 0);
+    setsockopt(f->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+    f->request = 0;
+    receive(f, CLIENT_MULTIPLEX);
+    respond(f, &(const struct client_message){
+                   .kind = CLIENT_RESULT,
+                   .u.result = {.message = {"", 0}, .size = SOCKET_PROTOCOL_NEWEST, .before = PROTOCOL_NEWEST}});
+}
+
+static inline void respond_details(struct fixture *f) {
+    struct buf b;
+    buf_init(&b, PREFIX_SIZE + FRAME_MAX);
+    receive(f, CLIENT_STATUS_DETAILS);
+    client_encode_rows(&(const struct client_message){.kind = CLIENT_STATUS_DETAILS_REPLY}, NULL, 0, &b);
     send_buf(f, &b);
 }
 

@@ -33,7 +33,8 @@ struct conn {
     struct node *node;
     int fd;
     struct frame_reader frames;
-    char name[64]; /* of the put in progress */
+    uint64_t request; /* the id of the selected one, or 0 */
+    char name[64];    /* of the put in progress */
     uint8_t content[FILE_SIZE];
 };
 
@@ -103,6 +104,9 @@ static void node_close(struct node *n) {
 static void respond(const struct conn *c, const struct client_message *m) {
     struct buf b;
     buf_init(&b, FRAME_MAX);
+    if (c->request != 0) {
+        client_encode(&(const struct client_message){.kind = CLIENT_SELECT, .u.control.id = c->request}, &b);
+    }
     client_encode(m, &b);
     assert_int_equal(b.error, 0);
     (void)send(c->fd, b.bytes, b.size, MSG_NOSIGNAL);
@@ -164,15 +168,12 @@ static void get(struct conn *c, const char *name) {
     if (n->mixes_up) {
         f = f == n->files ? f + 1 : n->files;
     }
-    /* Sends the content in two pieces, split inside the stamp. */
     struct client_message head = {.kind = CLIENT_HEAD, .u.head.size = FILE_SIZE};
     struct digest digest;
     file_digest_inline(f->content, FILE_SIZE, &digest);
     memcpy(head.u.head.digest, digest.bytes, sizeof(digest.bytes));
     respond(c, &head);
-    respond(c, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content, .size = 7}});
-    respond(c,
-            &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content + 7, .size = FILE_SIZE - 7}});
+    respond(c, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content, .size = FILE_SIZE}});
     respond(c, &(struct client_message){.kind = CLIENT_END});
 }
 
@@ -181,14 +182,21 @@ static int take_frame(void *ctx, const uint8_t *frame, size_t size) {
     struct client_message m;
     char name[64];
     assert_int_equal(client_decode(frame, size, &m, NULL), 0);
-    if (m.kind == CLIENT_MULTIPLEX) { /* as release 0.1.0, which gives each client a connection of its own */
-        c->node->accepted--;
-        return ERR_CLOSED;
+    if (m.kind == CLIENT_MULTIPLEX) {
+        c->request = 0;
+        respond(c, &(const struct client_message){
+                       .kind = CLIENT_RESULT, .u.result = {.size = SOCKET_PROTOCOL_NEWEST, .before = PROTOCOL_NEWEST}});
+        return 0;
     }
     if (c->node->unresponsive) {
         return 0;
     }
     switch (m.kind) {
+    case CLIENT_OPEN:
+        c->request = m.u.open.id;
+        return 0;
+    case CLIENT_CANCEL:
+        return 0;
     case CLIENT_PUT:
         assert_int_equal(m.u.put.size, FILE_SIZE);
         snprintf(c->name, sizeof(c->name), "%.*s", (int)m.u.put.name.size, m.u.put.name.bytes);
@@ -355,7 +363,7 @@ TEST(writes_are_counted_and_timed, set_up, tear_down) {
     assert_true(figure(f->out, "p99") <= figure(f->out, "p999"));
     assert_true(figure(f->out, "p999") <= figure(f->out, "max"));
     assert_true(figure(f->out, "errors") == 0);
-    assert_int_equal(f->nodes[0].accepted, 3 + 1); /* one more for the initial check of the node */
+    assert_int_equal(f->nodes[0].accepted, 2); /* The clients share one, and the other is for the initial check. */
     assert_int_equal(f->nodes[0].gets, 0);
     assert_int_equal(f->nodes[0].file_count, KEYS);
     assert_int_equal(strncmp(f->err, "names     bench/", 16), 0);
@@ -393,8 +401,8 @@ TEST(mixed_is_half_and_half, set_up, tear_down) {
 TEST(clients_are_spread_over_the_nodes, set_up, tear_down) {
     struct fixture *f = *state;
     assert_int_equal(RUN(f, "write", "--node", f->nodes[1].dir, "--clients", "5", "--seconds", "1"), CLI_DONE);
-    assert_int_equal(f->nodes[0].accepted, 3 + 1);
-    assert_int_equal(f->nodes[1].accepted, 2 + 1);
+    assert_true(f->nodes[0].puts >= 3);
+    assert_true(f->nodes[1].puts >= 2);
     assert_non_null(strstr(f->out, "5 clients at 2 nodes"));
 }
 

@@ -14,11 +14,14 @@
 #include "cli/tree/copy/worker_pool.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/base/file_digest.h"
 #include "node/wire/client.h"
 #include "tests/unit/test.h"
 #include "tests/unit/commands/cli_fixture.h"
+
+#define CHUNKED_SIZE (INLINE_MAX + 1)
 
 static void respond_head_of(struct fixture *f, const char *text) {
     struct client_message m = {.kind = CLIENT_HEAD, .u.head.size = strlen(text)};
@@ -60,31 +63,24 @@ static void write_file(const char *path, size_t size) {
 
 /* --- put -------------------------------------------------------------------------------------------------------- */
 
-/* A put first checks that it replaces no encrypted object. */
-static void accept_put(struct fixture *f) {
-    accept_command(f);
-    receive(f, CLIENT_STAT);
-    response_result(f, ERR_NOT_FOUND, "stat: no such file");
-}
-
 TEST(put_sends_the_file_in_blocks_and_waits_for_the_response, set_up, tear_down) {
     struct fixture *f = *state;
     size_t size = UPLOAD_BLOCK + 1000;
     write_file(f->file, size);
     START(f, &command_put, f->file);
-    accept_put(f);
+    accept_command(f);
     const struct client_message *m = receive(f, CLIENT_PUT);
     assert_text(m->u.put.name, "file");
     assert_int_equal(m->u.put.condition, CLIENT_ANY);
     assert_int_equal(m->u.put.size, size);
-    assert_int_equal(receive(f, CLIENT_DATA)->u.data.size, UPLOAD_BLOCK);
-    m = receive(f, CLIENT_DATA);
-    assert_int_equal(m->u.data.size, 1000);
-    assert_int_equal(m->u.data.bytes[999], 'a' + (size - 1) % 23);
+    respond(f, &(const struct client_message){.kind = CLIENT_CREDIT, .u.control = {.id = f->request, .bytes = size}});
+    for (size_t at = 0; at < size; at += m->u.data.size) {
+        m = receive(f, CLIENT_DATA);
+        assert_in_range(m->u.data.size, 1, MIN(size - at, UPLOAD_BLOCK));
+        assert_int_equal(m->u.data.bytes[0], 'a' + at % 23);
+    }
     receive(f, CLIENT_END);
     respond(f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result = {.message = {"", 0}, .size = size}});
-    close(f->fd); /* Such a node does not know the request for the bucket's default. */
-    f->fd = -1;
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "");
     assert_string_equal(f->err, "");
@@ -94,7 +90,7 @@ TEST(put_passes_its_condition_on, set_up, tear_down) {
     struct fixture *f = *state;
     write_file(f->file, 1);
     START(f, &command_put, f->file, "docs/x", "--if-version", "000102030405060708090a0b0c0d0e0f");
-    accept_put(f);
+    accept_command(f);
     const struct client_message *m = receive(f, CLIENT_PUT);
     assert_text(m->u.put.name, "docs/x");
     assert_int_equal(m->u.put.condition, CLIENT_MATCH);
@@ -121,7 +117,7 @@ TEST(put_does_not_believe_in_success_before_the_end, set_up, tear_down) {
     struct fixture *f = *state;
     write_file(f->file, 20 * CLIENT_DATA_MAX);
     START(f, &command_put, f->file);
-    accept_put(f);
+    accept_command(f);
     receive(f, CLIENT_PUT);
     response_result(f, 0, "");
     assert_int_equal(finish(f), CLI_FAILED);
@@ -131,7 +127,7 @@ TEST(put_fails_when_the_node_dies, set_up, tear_down) {
     struct fixture *f = *state;
     write_file(f->file, 10);
     START(f, &command_put, f->file);
-    accept_put(f);
+    accept_command(f);
     receive(f, CLIENT_PUT);
     receive(f, CLIENT_DATA);
     receive(f, CLIENT_END);
@@ -149,8 +145,7 @@ TEST(get_writes_the_file, set_up, tear_down) {
     accept_command(f);
     assert_text(receive(f, CLIENT_GET)->u.get.name, "docs/a.txt");
     respond_head_of(f, "0123456789");
-    respond_data(f, "01234");
-    respond_data(f, "56789");
+    respond_data(f, "0123456789");
     respond_end(f);
     assert_int_equal(finish(f), CLI_DONE);
     char got[OUTPUT_MAX];
@@ -198,7 +193,7 @@ TEST(get_that_fails_midway_leaves_no_trace, set_up, tear_down) {
     START(f, &command_get, "a", f->file);
     accept_command(f);
     receive(f, CLIENT_GET);
-    respond_head(f, 10);
+    respond_head(f, CHUNKED_SIZE);
     respond_data(f, "01234");
     response_result(f, ERR_UNAVAILABLE, "get a: chunk 1: no node answers");
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
@@ -212,7 +207,7 @@ TEST(get_believes_neither_too_little_nor_too_much, set_up, tear_down) {
         START(f, &command_get, "a", f->file);
         accept_command(f);
         receive(f, CLIENT_GET);
-        respond_head(f, 10);
+        respond_head(f, round == 0 ? CHUNKED_SIZE : 10);
         respond_data(f, round == 0 ? "01234" : "0123456789a");
         if (round == 0) {
             respond_end(f); /* with excess data, the command has already disconnected */
@@ -228,10 +223,11 @@ TEST(get_believes_no_bytes_with_another_digest, set_up, tear_down) {
     struct fixture *f = *state;
     START(f, &command_get, "a", f->file);
     accept_command(f);
-    receive(f, CLIENT_GET);
-    respond_head_of(f, "0123456789");
-    respond_data(f, "0123456788");
-    respond_end(f);
+    for (int attempt = 0; attempt < 2; attempt++) { /* In the second, the node is to verify the file. */
+        receive(f, CLIENT_GET);
+        respond_head_of(f, "0123456789");
+        respond_data(f, "0123456788");
+    }
     assert_int_equal(finish(f), CLI_FAILED);
     assert_non_null(strstr(f->err, "shoal: get a: the received data is corrupt"));
     assert_no_trace(f);
@@ -241,7 +237,7 @@ static void interrupt_get(struct fixture *f, int signal) {
     START(f, &command_get, "a", f->file);
     accept_command(f);
     receive(f, CLIENT_GET);
-    respond_head(f, 10);
+    respond_head(f, CHUNKED_SIZE);
     respond_data(f, "01234");
     kill(f->child, signal);
     assert_int_equal(finish(f), -signal);
@@ -268,6 +264,10 @@ TEST(get_keeps_nothing_of_a_composed_file, set_up, tear_down) {
             &(const struct client_message){.kind = CLIENT_STAT_REPLY, .u.stat_reply = {.size = 10, .composed = true}});
     receive(f, CLIENT_GET);
     respond(f, &(const struct client_message){.kind = CLIENT_HEAD, .u.head = {.size = 10, .composed = true}});
+    const uint64_t get = f->request;
+    receive(f, CLIENT_LAYOUT);
+    response_result(f, ERR_NOT_FOUND, "");
+    f->request = get;
     respond_data(f, "01234");
     response_result(f, ERR_UNAVAILABLE, "get a: chunk 1: no node answers");
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
@@ -275,8 +275,7 @@ TEST(get_keeps_nothing_of_a_composed_file, set_up, tear_down) {
     assert_no_trace(f);
 }
 
-static void respond_page(struct fixture *f, enum client_kind kind, bool more, const char *const *names,
-                         uint32_t count) {
+static void respond_page(struct fixture *f, bool more, const char *const *names, uint32_t count) {
     struct client_entry entries[4] = {0};
     struct buf b;
     assert_true(count <= 4);
@@ -284,7 +283,8 @@ static void respond_page(struct fixture *f, enum client_kind kind, bool more, co
         entries[i] = (struct client_entry){.name = {.bytes = names[i], .size = strlen(names[i])}, .size = i + 1};
     }
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
-    client_encode_rows(&(const struct client_message){.kind = kind, .u.list.more = more}, entries, count, &b);
+    client_encode_rows(&(const struct client_message){.kind = CLIENT_ENTRIES_REPLY, .u.list.more = more}, entries,
+                       count, &b);
     send_buf(f, &b);
 }
 
@@ -295,9 +295,9 @@ TEST(ls_requests_every_page, set_up, tear_down) {
     const struct client_message *m = receive(f, CLIENT_ENTRIES);
     assert_text(m->u.ls.prefix, "docs/");
     assert_text(m->u.ls.after, "");
-    respond_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"docs/a", "docs/b"}, 2);
+    respond_page(f, true, (const char *const[]){"docs/a", "docs/b"}, 2);
     assert_text(receive(f, CLIENT_ENTRIES)->u.ls.after, "b");
-    respond_page(f, CLIENT_ENTRIES_REPLY, false, (const char *const[]){"docs/c"}, 1);
+    respond_page(f, false, (const char *const[]){"docs/c"}, 1);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "[{\"name\":\"docs/a\",\"size\":1,"));
     assert_non_null(strstr(f->out, "{\"name\":\"docs/c\""));
@@ -309,25 +309,11 @@ TEST(ls_does_not_loop, set_up, tear_down) {
     START(f, &command_ls);
     accept_command(f);
     receive(f, CLIENT_ENTRIES);
-    respond_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"b"}, 1);
+    respond_page(f, true, (const char *const[]){"b"}, 1);
     receive(f, CLIENT_ENTRIES);
-    respond_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"a"}, 1);
+    respond_page(f, true, (const char *const[]){"a"}, 1);
     assert_int_equal(finish(f), CLI_FAILED);
     assert_string_equal(f->out, "b\n");
-}
-
-TEST(ls_forms_folders_itself_on_an_older_swarm, set_up, tear_down) {
-    struct fixture *f = *state;
-    START(f, &command_ls, "docs/");
-    accept_command(f);
-    receive(f, CLIENT_ENTRIES);
-    response_result(f, ERR_VERSION, "ls: upgrade the swarm");
-    assert_text(receive(f, CLIENT_LS)->u.ls.prefix, "docs/");
-    respond_page(f, CLIENT_LIST, true, (const char *const[]){"docs/a/1", "docs/a/2", "docs/b"}, 3);
-    assert_text(receive(f, CLIENT_LS)->u.ls.after, "docs/b");
-    respond_page(f, CLIENT_LIST, false, (const char *const[]){"docs/c"}, 1);
-    assert_int_equal(finish(f), CLI_DONE);
-    assert_string_equal(f->out, "docs/a/\ndocs/b\ndocs/c\n");
 }
 
 TEST(rm_goes_on_after_a_name_that_is_not_there, set_up, tear_down) {
@@ -354,17 +340,6 @@ TEST(invite_prints_the_ticket_alone, set_up, tear_down) {
     assert_string_equal(f->out, "shoal2abc\n");
 }
 
-TEST(metrics_prints_the_response, set_up, tear_down) {
-    struct fixture *f = *state;
-    static const char text[] = "# TYPE shoal_members gauge\nshoal_members 3\n";
-    START(f, &command_metrics);
-    accept_command(f);
-    receive(f, CLIENT_METRICS);
-    respond(f, &(const struct client_message){.kind = CLIENT_TEXT, .u.text = {.bytes = text, .size = strlen(text)}});
-    assert_int_equal(finish(f), CLI_DONE);
-    assert_string_equal(f->out, text);
-}
-
 static void respond_metrics(struct fixture *f, const char *text, uint32_t next, uint64_t started_ms) {
     receive(f, CLIENT_METRICS);
     respond(f, &(const struct client_message){.kind = CLIENT_METRICS_PAGE,
@@ -383,7 +358,7 @@ TEST(metrics_joins_only_the_pages_of_one_process, set_up, tear_down) {
     assert_string_equal(f->out, "a 1\nb 2\n");
 }
 
-static void respond_peers(struct fixture *f, enum client_kind kind) {
+static void respond_peers(struct fixture *f) {
     const struct client_peer rows[] = {
         {.node = 2,
          .name = "attic",
@@ -398,8 +373,8 @@ static void respond_peers(struct fixture *f, enum client_kind kind) {
     struct buf b;
     accept_command(f);
     for (uint32_t i = 0; i < 2; i++) {
-        const struct client_message m = {.kind = client_response_kind(kind), .u.list.more = i == 0};
-        assert_int_equal(receive(f, kind)->u.peers.after, 2 * i);
+        const struct client_message m = {.kind = CLIENT_PEER_PATHS_REPLY, .u.list.more = i == 0};
+        assert_int_equal(receive(f, CLIENT_PEER_PATHS)->u.peers.after, 2 * i);
         buf_init(&b, FRAME_MAX);
         client_encode_rows(&m, &rows[i], 1, &b);
         send_buf(f, &b);
@@ -409,13 +384,13 @@ static void respond_peers(struct fixture *f, enum client_kind kind) {
 TEST(peers_shows_what_was_tried_page_after_page, set_up, tear_down) {
     struct fixture *f = *state;
     START(f, &command_peers);
-    respond_peers(f, CLIENT_PEER_PATHS);
+    respond_peers(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "    2  attic         yes          connected  b:1; relayed through node 4\n"));
     assert_non_null(
         strstr(f->out, "    3  -             7 s ago      nobody     c:2; also c:1; the member table lists c:1\n"));
     START(f, &command_peers, "--json");
-    respond_peers(f, CLIENT_PEER_PATHS);
+    respond_peers(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "\"known\":[\"b:1\"],\"path\":\"relayed\",\"relay\":4}"));
     assert_non_null(strstr(
@@ -467,14 +442,6 @@ TEST(stat_prints_json, set_up, tear_down) {
         "\"digest\":\"d19e000000000000000000000000000000000000000000000000000000000000\","
         "\"composed\":false,\"chunks\":2,\"inline\":false,\"arc\":7,\"leader\":3,\"replicas\":[1,3],\"chunk_replicas_"
         "min\":2,\"type\":\"file\",\"mode\":\"0640\",\"changed\":\"1970-01-01T00:00:01Z\",\"meta\":{\"k\":\"v\"}}\n");
-}
-
-static void respond_details(struct fixture *f) {
-    struct buf b;
-    buf_init(&b, PREFIX_SIZE + FRAME_MAX);
-    receive(f, CLIENT_STATUS_DETAILS);
-    client_encode_rows(&(const struct client_message){.kind = CLIENT_STATUS_DETAILS_REPLY}, NULL, 0, &b);
-    send_buf(f, &b);
 }
 
 static void respond_without_s3(struct fixture *f) {

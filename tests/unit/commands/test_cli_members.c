@@ -94,19 +94,13 @@ TEST(drain_is_cancelled, set_up, tear_down) {
     assert_string_equal(f->out, "node 2 is up\n");
 }
 
-/* Refuses STATUS_DETAILS, as a node of an earlier release does. */
-static void refuse_details(struct fixture *f) {
-    receive(f, CLIENT_STATUS_DETAILS);
-    response_result(f, ERR_VERSION, "");
-}
-
 TEST(a_dry_run_drains_nothing, set_up, tear_down) {
     struct fixture *f = *state;
     START(f, &command_drain, "--dry-run", "2");
     expect_change(f, CLIENT_MAY_DRAIN, 2, false);
     response_result(f, 0, "");
     respond_status(f, MEMBER_UP, 7);
-    refuse_details(f);
+    respond_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 may drain: 7 groups would move to other nodes, about 0 B\n");
 }
@@ -132,7 +126,7 @@ TEST(a_dry_run_reports_when_replicas_would_be_dropped, set_up, tear_down) {
         buf_init(&b, PREFIX_SIZE + FRAME_MAX);
         client_encode_rows(&m, members, 4 + spare, &b);
         send_buf(f, &b);
-        refuse_details(f);
+        respond_details(f);
         assert_int_equal(finish(f), CLI_DONE);
         assert_string_equal(f->out, expected[spare]);
     }
@@ -177,7 +171,7 @@ TEST(remove_sends_its_options, set_up, tear_down) {
     START(f, &command_remove, "--force", "2");
     accept_command(f);
     respond_status(f, MEMBER_UP, 7);
-    refuse_details(f);
+    respond_details(f);
     const struct client_message *m = receive(f, CLIENT_MEMBER);
     assert_int_equal(m->u.member.action, CLIENT_DISMISS);
     assert_int_equal(m->u.member.node, 2);
@@ -193,7 +187,7 @@ TEST(a_refused_removal_reports_the_cause, set_up, tear_down) {
     START(f, &command_remove, "2");
     accept_command(f);
     respond_status(f, MEMBER_UP, 7);
-    refuse_details(f);
+    respond_details(f);
     assert_false(receive(f, CLIENT_MEMBER)->u.member.force);
     response_result(f, ERR_REFUSED, "remove: node 2 is alive");
     assert_int_equal(finish(f), CLI_FAILED);

@@ -603,6 +603,9 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     sample_raft(&s);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
         const struct schema *schema = client_schema((enum client_kind)kind);
+        if (strstr(client_kind_name((enum client_kind)kind), "RETIRED")) {
+            continue;
+        }
         sample_client(&s, (enum client_kind)kind, false, false);
         sample_client(&s, (enum client_kind)kind, true, false);
         if (schema->later > 0 || (schema->rows && schema->rows->later > 0)) {
