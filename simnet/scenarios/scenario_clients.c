@@ -152,7 +152,7 @@ void scenario_crowd(struct script *s) {
         send_put(talk, "visitors/half", CLIENT_ANY);
         send_blocks(talk, 1, 0, BLOCKS);
     }
-    for (int i = 0; i < 300 && !s->failed; i++) {
+    for (int i = 0; i < 450 && !s->failed; i++) {
         uint64_t bytes = clients_bytes(d);
         most = bytes > most ? bytes : most;
         fixture_run_for(d, 10);

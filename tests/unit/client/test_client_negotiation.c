@@ -153,6 +153,19 @@ TEST(a_node_that_lags_behind_the_upgrade_is_only_unavailable, setup, teardown) {
     expect_failure(f, ERR_UNAVAILABLE, "retry");
 }
 
+TEST(a_change_that_was_sent_without_a_key_is_not_repeated, setup, teardown) {
+    struct fixture *f = *state;
+    const struct client_message move = {.kind = CLIENT_COPY, .u.copy = {{"b/f", 3}, {"b/g", 3}, .moves = true}};
+    const struct client_call_params params = {
+        .request = &move, .verb = "mv", .effect = CLIENT_EFFECT_ONCE, .retry_ms = CLIENT_RETRY_MS};
+    client_op_free(f->call);
+    f->call = client_call(f->client, NULL, &params);
+    node_accepts(f, SOCKET_PROTOCOL_NEWEST, PROTOCOL_NEWEST);
+    assert_true(f->last.kind == CLIENT_COPY && f->open.key == 0);
+    (void)node_closes(f);
+    assert_int_equal(f->call->status, ERR_CLOSED);
+}
+
 static bool reaches_older_swarm(struct fixture *f, struct client_message request) {
     client_op_free(f->call);
     f->call = client_call(f->client, NULL, &(const struct client_call_params){.request = &request, .verb = "test"});
