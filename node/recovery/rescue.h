@@ -34,7 +34,7 @@ void rescue_free(struct rescue *r); /* NULL is fine */
 struct rescue_swarm {
     uint8_t id[SWARM_ID_SIZE];
     uint32_t self, arcs, replicas;
-    bool records_losses; /* its protocol has FEATURE_LOSSES */
+    uint32_t protocol; /* the active version, as far as the directory shows it */
 };
 void rescue_swarm(const struct rescue *r, struct rescue_swarm *out);
 const struct members *rescue_members(const struct rescue *r);
