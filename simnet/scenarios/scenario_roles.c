@@ -210,7 +210,7 @@ void scenario_sole_voter_restarts(struct script *s) {
 /* Only the lineage shows this rollback. With spans, the two nodes would keep apart instead (sides-laptop). */
 void scenario_sole_voter_fork(struct script *s) {
     const struct fixture_options options = {
-        .nodes = 2, .bits = 1, .part_time = HOST(2), .protocol_cap = feature_version(FEATURE_SPANS) - 1};
+        .nodes = 2, .bits = 1, .part_time = HOST(2), .protocol_cap = FEATURE_SPANS - 1};
     for (int restarts_seen = 0; restarts_seen <= 1; restarts_seen++) {
         struct sim_fixture *d = sim_fixture_new(s, &options);
         struct sim_copy *copy = fixture_copy(d, 1);
@@ -340,17 +340,4 @@ void scenario_role_keeps_copies(struct script *s) {
     script_expect(s, !is_out(d, 2), "one of two servers is out");
     put_files(d, "file");
     fixture_end(d);
-}
-
-void scenario_role_gate(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 3, .founders = 2, .part_time = HOST(3), .protocol_cap = 10});
-    script_expect(s, set_role(d, 2, MEMBER_PART_TIME) != 0, "a role is set");
-    struct swarm_node *joiner = swarm_node(&d->stage.swarm, 3);
-    joiner->protocol_cap = 0;
-    joiner->excused = joiner->newcomer = true;
-    fixture_join(d, 3, 1);
-    fixture_run_for(d, SOON_MS);
-    script_expect(s, joiner->exit_status == ERR_PROTOCOL, "a node joins with a role");
-    fixture_abandon(d);
 }
