@@ -72,8 +72,7 @@ static int apply(struct state_repair *repair, struct rescue_watch *watch, const 
     if (state_repair_report(repair)->tables & (1u << TABLE_SPACES | 1u << TABLE_APPLIED)) {
         rescue_print_review(dir);
     }
-    printf("done. Restore any lost files, and then run 'shoal lost --accept'. If the swarm was never upgraded past\n"
-           "release 0.6.0, stop mirrors and 'sync --delete' until then, or they remove the copies.\n"
+    printf("done. Restore any lost files, and then run 'shoal lost --accept'.\n"
            "File data was not checked: after the start, run 'shoal scrub --now', and then 'shoal lost'.\n");
     rescue_print_start(dir);
     return 0;
