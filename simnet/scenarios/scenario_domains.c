@@ -207,7 +207,7 @@ void scenario_host_out_wide(struct script *s) {
 
 static void upgrade_with_space(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 4, .bits = 4, .machines = 3, .protocol_cap = PROTOCOL_BASE});
+        s, &(const struct fixture_options){.nodes = 4, .bits = 4, .machines = 3, .protocol_cap = PROTOCOL_BASE + 1});
     const struct wanted any = {.sim_fixture = d};
     put_files(d, 1, "a");
     for (uint32_t host = 1; host <= 4; host++) {
@@ -240,9 +240,9 @@ static bool has_published_host(const void *ctx) {
 static void upgrade_without_space(struct script *s) {
     const struct member_settings small = {.which = SETTING_ALLOWED, .allowed = MEMBER_ALLOWED_MIN};
     const struct member_settings all = {.which = SETTING_ALLOWED};
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){
-                               .nodes = 4, .bits = 4, .machines = 3, .unique = true, .protocol_cap = PROTOCOL_BASE});
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
+               .nodes = 4, .bits = 4, .machines = 3, .unique = true, .protocol_cap = PROTOCOL_BASE + 1});
     const struct wanted any = {.sim_fixture = d};
     script_expect(s, fixture_set(d, 1, number_of(d, 3), &small) == 0, "a capacity cannot be changed");
     fixture_run_for(d, SOON_MS);

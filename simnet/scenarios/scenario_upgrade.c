@@ -212,7 +212,7 @@ void scenario_upgrade_old_swarm(struct script *s) {
     struct prng prng;
     prng_init(&prng, s->seed, PRNG_SCENARIO, 0);
     const uint32_t hosts = (uint32_t)prng_range(&prng, 3, 5);
-    const uint32_t protocol = (uint32_t)prng_range(&prng, PROTOCOL_BASE, PROTOCOL_OLDEST - 1);
+    const uint32_t protocol = (uint32_t)prng_range(&prng, PROTOCOL_BASE + 1, PROTOCOL_OLDEST - 1);
     struct sim_fixture *d = earlier_swarm(s, hosts, protocol);
     script_expect(s, fixture_put(d, 1, "before", FILE_BYTES) == 0, "a put fails in the old swarm");
     fixture_start_workload(d);
