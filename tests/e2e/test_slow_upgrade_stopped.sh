@@ -6,8 +6,8 @@
 . "$(dirname "$0")/lib.sh"
 . "$e2e/../compat/lib.sh"
 
-# A node kills itself before this change of its directory. The last ones follow the upgrade.
-KILL_POINTS='1 2 3 5 8 12 16 20 25 30 40 50 65 80'
+# A node kills itself before this change of its directory. The upgrade is complete after 100 to 200 changes.
+KILL_POINTS='3 15 30 45 60 75 90 105 120 140 160 180'
 
 is_whole() { # N
     contents "$1" | diff -u "$fixture.contents" - || fail "$what: node $1 serves other data than was stored"
