@@ -195,7 +195,7 @@ has_stopped() {
     [ ! -e "$work/stop" ] && grep -q '^State:.T' "/proc/$backup/status"
 }
 mkdir "$work/fill"
-seq 600 | split -l 1 -d -a 3 - "$work/fill/"
+seq 1100 | split -l 1 -d -a 4 - "$work/fill/"
 must shoal 1 bucket create race versions=5
 must shoal 1 put -r "$work/fill" race/fill/
 digit=0 # Equal content under another name would count as a move.

@@ -22,7 +22,7 @@ refused 2 "only one" "both conditions" put 1 "$work/file" x --if-absent --if-ver
 refused 2 "NAME" "standard input without a name" "$SHOAL" put -d "$work/1" -
 refused 2 "replicas" "no replicas" "$SHOAL" init -d "$work/x" --replicas 0
 refused 2 "power of two" "seven arcs" "$SHOAL" init -d "$work/x" --arcs 7
-refused 2 "shoal init" "a node that is told the number of arcs" "$SHOAL" node -d "$work/x" --arcs 8
+refused 1 "holds no node" "a node that is told the number of arcs" "$SHOAL" node -d "$work/x" --arcs 8
 [ ! -e "$work/x" ] || fail "wrong usage made a directory"
 
 # --- names ----------------------------------------------------------------------------------------------------------

@@ -19,7 +19,7 @@ git -C "$top" archive "$release" tests cli/manual CHANGELOG.md | tar -x -C "$tre
 
 awk -F ' [|] ' -v name="$name" '
     /^(#|$)/ { next }
-    $2 == "" || $3 !~ /^(corrected|reworded|dropped): ./ { print "FAIL  no check or no valid reason: " $0 >"/dev/stderr"; exit 1 }
+    $2 == "" || $3 !~ /^(corrected|reworded|dropped|internal): ./ { print "FAIL  no check or no valid reason: " $0 >"/dev/stderr"; exit 1 }
     $1 == name { print $2 }' "$here/expected_failures.txt" >"$tree/expected"
 cat "$here/record.sh" >>"$tree/tests/e2e/lib.sh"
 touch "$tree/failed"
