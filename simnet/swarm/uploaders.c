@@ -393,11 +393,8 @@ static enum upload_step after_fault(struct uploader *u) {
 
 static void uploader_ended(struct task *t, int status) {
     struct uploader *u = (struct uploader *)t;
-    /* A node that has lost its record of the active version refuses newer features at any step, until it rereads it. */
-    const bool is_too_old =
-        status == ERR_VERSION || (status == ERR_INVALID && strstr(client_op_error(t->op), "needs release 0.3.0"));
     const bool is_withdrawn = status == ERR_ABORTED && strstr(client_op_error(t->op), "its cause was lost");
-    if (status != 0 && status != ERR_NOT_FOUND && !is_too_old && !is_withdrawn) {
+    if (status != 0 && status != ERR_NOT_FOUND && !is_withdrawn) {
         task_expect_fault(t, status);
     }
     const enum upload_step next = status == 0               ? after_success(u)

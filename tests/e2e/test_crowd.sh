@@ -5,7 +5,7 @@
 #     PUTS=200 SHOAL=build/dev/shoal sh tests/e2e/test_crowd.sh
 . "$(dirname "$0")/lib.sh"
 IDLE=${IDLE:-1000}     # that ask nothing
-HALVES=${HALVES:-1000} # that send half of a file of 3 MiB
+HALVES=${HALVES:-800}  # that send half of a file of 3 MiB; a node admits 819 uploads
 DEAF=${DEAF:-200}      # that read nothing of 10 MiB
 PUTS=${PUTS:-4}        # of 10 MiB, at once, by programs that work
 PRIVATE_MIB=200
