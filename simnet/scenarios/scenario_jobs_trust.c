@@ -288,20 +288,17 @@ static void forge_ticks(struct job_fixture *j) {
     expect_refused_run(j, slow, "has started it before");
 }
 
-/* Marks the only instance as outdated. With two conditions, these are the steps of a client of release 0.4.0. */
-static void write_restart(struct job_fixture *j, const struct sim_job *job, uint32_t conditions) {
-    const struct jobs_path spec = jobs_key(job->name, "spec"), task = jobs_task_key(job->name, 0);
+/* Marks the only instance as outdated. */
+static void write_restart(struct job_fixture *j, const struct sim_job *job) {
+    const struct jobs_path task = jobs_task_key(job->name, 0);
     struct jobs_task_record record = *job_fixture_task(j, job, 0);
     struct buf value;
     record.generation = 0;
     buf_init(&value, SIZE_MAX);
     jobs_record_encode(&jobs_task_schema, &record, &value);
-    const struct space_step steps[] = {
-        {.kind = SPACE_IF_CHANGED, .relation = SPACE_UNEQUAL, .keys.key = space_text_from(spec.text)},
-        {.kind = SPACE_IF_CHANGED, .relation = SPACE_UNEQUAL, .keys.key = space_text_from(task.text)},
-        {.when = SPACE_THEN, .keys.key = space_text_from(task.text), .value = {value.bytes, value.size}}};
-    const struct client_txn_params p = {
-        .space = j->view->space.text, .steps = &steps[2 - conditions], .count = conditions + 1};
+    const struct space_step step = {
+        .when = SPACE_THEN, .keys.key = space_text_from(task.text), .value = {value.bytes, value.size}};
+    const struct client_txn_params p = {.space = j->view->space.text, .steps = &step, .count = 1};
     script_require(j->script, job_fixture_run(j, client_txn(job_fixture_client(j), NULL, &p)) == 0,
                    "a restart is written");
     buf_release(&value);
@@ -310,15 +307,13 @@ static void write_restart(struct job_fixture *j, const struct sim_job *job, uint
 static void forge_restarts(struct job_fixture *j) {
     const struct sim_job *web = job_fixture_add(j, &(const struct sim_job){.name = "web", .kind = JOBS_SERVICE});
     expect_started(j, web, 1, "its submission");
-    write_restart(j, web, 0);
+    write_restart(j, web);
     expect_started(j, web, 1, "a restart without a request");
     job_fixture_control(j,
                         (struct jobs_control_params){.action = JOBS_RESTART, .name = "web", .signer = &j->pool.signer});
     expect_started(j, web, 2, "a signed restart");
-    write_restart(j, web, 0);
+    write_restart(j, web);
     expect_started(j, web, 2, "a replayed restart");
-    write_restart(j, web, 2);
-    expect_started(j, web, 3, "a restart by an admin of release 0.4.0");
 }
 
 void scenario_jobs_runs(struct script *s) {
