@@ -429,6 +429,27 @@ TEST(witnesses_are_not_taken_for_data_nodes) {
     assert_non_null(strstr(verdict.reasons[0].remedy, "free some space with 'shoal rm --now'"));
 }
 
+TEST(members_with_an_old_program_need_an_upgrade_and_no_rescue) {
+    struct client_message status = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {ARCS(0, 0, 64)}};
+    struct client_member members[] = {
+        {UP, .node = 1}, {MUTE(MINUTE, MINUTE), .node = 2}, {MUTE(MINUTE, MINUTE), .node = 3}};
+    struct fact outdated[] = {{.kind = FACT_OUTDATED, .node = 3}, {.kind = FACT_OUTDATED, .node = 2}};
+    struct swarm_verdict verdict;
+    (void)state;
+    verdict_reach(&status, members, 3, &(struct facts){outdated, 2, 2, 0}, &verdict);
+    assert_int_equal(verdict.state, VERDICT_UNAVAILABLE);
+    assert_int_equal(verdict.count, 1);
+    assert_string_equal(verdict.reasons[0].name, "upgrade");
+    assert_non_null(strstr(verdict.reasons[0].remedy, "upgrade nodes 2 and 3"));
+
+    status =
+        (struct client_message){.kind = CLIENT_STATUS_REPLY, .u.status_reply = {ARCS(0, 64, 0), COPIES = {0, 0, 64}}};
+    members[1] = (struct client_member){UP, .node = 2};
+    verdict_reach(&status, members, 3, &(struct facts){outdated, 1, 1, 0}, &verdict);
+    assert_int_equal(verdict.state, VERDICT_DEGRADED);
+    assert_string_equal(verdict.reasons[0].problem, "node 3 runs an older release, with which this node cannot work");
+}
+
 TEST(a_member_at_the_address_of_a_dead_one_is_no_other_swarm) {
     const struct client_message status = {.kind = CLIENT_STATUS_REPLY,
                                           .u.status_reply = {ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}}};
