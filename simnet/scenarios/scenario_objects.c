@@ -23,6 +23,8 @@
 #define DAY_MS (24 * HOUR_MS)
 #define YEAR_MS (365 * DAY_MS)
 #define BOOT_MS 15000
+#define NO_RESTART UINT64_MAX
+#define BEFORE_ENTRIES_MS 100            /* The upgrade is durable then, but the arcs have not saved their time yet. */
 #define FREE_BYTES ((uint64_t)150 << 20) /* Too little free space for chunks. */
 
 static void op_ready(void *ctx, struct client_op *op) {
@@ -272,7 +274,13 @@ void scenario_clock_recovers(struct script *s) {
     fixture_end(d);
 }
 
-static void upgrade_after_idle_days(struct script *s, uint32_t nodes, bool restarts_again) {
+static bool first_is_upgraded(const void *swarm) {
+    const struct swarm_node *first = &((const struct swarm *)swarm)->nodes[0];
+    return first->ready && node_versions(first->node)->active == PROTOCOL_NEWEST;
+}
+
+/* All nodes restart `restart_ms` after the upgrade, unless that is NO_RESTART. */
+static void upgrade_after_idle_days(struct script *s, uint32_t nodes, uint64_t restart_ms) {
     const struct fixture_options options = {.nodes = nodes, .bits = 1, .protocol_cap = STORED_CLOCK_JUMPS - 1};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     lock_bucket_for_a_day(d);
@@ -285,16 +293,15 @@ static void upgrade_after_idle_days(struct script *s, uint32_t nodes, bool resta
         fixture_crash(d, node, SIM_CRASH_PROCESS);
         swarm_node(&d->stage.swarm, node)->protocol_cap = 0;
         fixture_start(d, node);
-        fixture_run_for(d, BOOT_MS);
     }
-    fixture_run_for(d, BOOT_MS);
-    script_require(s, s->failed || node_versions(swarm_node(&d->stage.swarm, 1)->node)->active == PROTOCOL_NEWEST,
-                   "the upgrade is finalized");
-    if (restarts_again) {
+    script_require(s, fixture_run_until(d, BOOT_MS, first_is_upgraded, &d->stage.swarm), "the swarm is upgraded");
+    if (restart_ms != NO_RESTART) {
+        fixture_run_for(d, restart_ms);
         boot_all(d, 2 * DAY_MS);
     }
     expect_purge(d, 0);
 
+    fixture_run_for(d, BOOT_MS);
     put(d, 1, 1, NULL);
     boot_all(d, YEAR_MS);
     expect_purge(d, ERR_LOCKED);
@@ -303,9 +310,11 @@ static void upgrade_after_idle_days(struct script *s, uint32_t nodes, bool resta
 
 /* The lock stays expired, and the next one outlasts a jump of the clocks. */
 void scenario_clock_upgrade(struct script *s) {
-    upgrade_after_idle_days(s, 3, false);
-    upgrade_after_idle_days(s, 3, true);
-    upgrade_after_idle_days(s, 1, true);
+    upgrade_after_idle_days(s, 3, NO_RESTART);
+    upgrade_after_idle_days(s, 3, BOOT_MS);
+    upgrade_after_idle_days(s, 1, BOOT_MS);
+    upgrade_after_idle_days(s, 3, BEFORE_ENTRIES_MS);
+    upgrade_after_idle_days(s, 1, BEFORE_ENTRIES_MS);
 }
 
 /* With one replica, the restarted node sees no entry of the leaders that date the references of a put. */
