@@ -15,6 +15,7 @@
 #define VOTERS 3
 #define LIMIT_MS 120000
 #define HANG_MS 4000 /* Shorter than the timeout of a claim. */
+#define OUT_MS 10000
 #define WRITER_HANG_MS 90000
 #define NODE(n) (1u << (n))
 #define DATA_NODES (NODE(1) | NODE(2))
@@ -507,6 +508,25 @@ void scenario_witness_move_waits(struct script *s) {
     fixture_run_for(d, HANG_MS);
     script_require(s, fixture_member(d, 1, CLIENT_DRAIN, number_of(d, 4), true) == 0, "the drain begins again");
     await_holders(&f, DATA_NODES, "after a drain beside a full node that has all chunks");
+    coded_fill_disk(d, 2, false);
+    fixture_end(d);
+}
+
+/* The witness could take the vote of the absent server, but the joint configuration would need the full one's chunks.
+ */
+void scenario_witness_out_waits(struct script *s) {
+    const struct fixture_options options = {
+        .nodes = 4, .witnesses = NODE(WITNESS), .out_after_ms = OUT_MS, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    coded_fill_disk(d, 2, true);
+    const struct coded_file f = coded_put(d);
+    expect_holders(&f, NODE(1) | NODE(4), HANG_MS, "while a data node is full");
+    fixture_go_out(d, 4);
+    fixture_start(d, 4);
+    fixture_run_for(d, 30000);
+    const struct raft_config config = fixture_info(d, 1, CODED_GROUP).config;
+    script_expect(s, !raft_config_joint(&config), "an absence leaves a joint configuration behind");
+    script_expect(s, fixture_put(d, 1, "later", CODED_FILE_SIZE) == 0, "a put fails after the return");
     coded_fill_disk(d, 2, false);
     fixture_end(d);
 }

@@ -796,6 +796,7 @@
     X(voters_change_roles, "voters-change-roles", "I24, an arc moves on whatever roles its voters get at once")        \
     X(witness_slow_pass, "witness-slow-pass", "a witness with a slow disk runs one pass at a time")                    \
     X(witness_move_waits, "witness-move-waits", "no move to a witness begins beside a full node that lacks chunks")    \
+    X(witness_out_waits, "witness-out-waits", "I26, nor does one if another server is out")                            \
     X(witness_all_full, "witness-all-full", "I22, a full witness does not replace a full voter")                       \
     X(witness_move_loses, "witness-move-loses", "a move to a witness loses a data node")                               \
     X(witness_move_coded, "witness-move-coded", "a group decodes before it promotes a witness")                        \
