@@ -410,16 +410,8 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
     return true;
 }
 
-static bool lacks_quorum(const struct swarm_seen *s) {
-    return is_unavailable(s) || facts_find(s->facts, FACT_NO_ROOT_QUORUM, 0);
-}
-
 static bool reason_blocked_sides(const struct swarm_seen *s, struct verdict_reason *out) {
     return (lacks_quorum(s) || verdict_side_ends(s)) && verdict_explain_sides(s, REMEDY_ABANDON_SIDE, out);
-}
-
-static bool reason_blocked_upgrade(const struct swarm_seen *s, struct verdict_reason *out) {
-    return lacks_quorum(s) && verdict_reason_upgrade(s, out);
 }
 
 static bool reason_sides(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -853,7 +845,7 @@ static const struct verdict_row {
     {.name = "suspended", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_suspended, .is_exclusive = true},
     {.name = "removed", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_removed, .is_exclusive = true},
     {.name = "rollback", .state = VERDICT_UNAVAILABLE, .describe = reason_blocked_sides, .is_exclusive = true},
-    {.name = "upgrade", .state = VERDICT_UNAVAILABLE, .describe = reason_blocked_upgrade, .is_exclusive = true},
+    {.name = "upgrade", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_blocked_upgrade, .is_exclusive = true},
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .describe = reason_leaderless},
     {.name = "rollback", .state = VERDICT_DEGRADED, .describe = reason_sides, .is_exclusive = true},
     {.name = "rollback",

@@ -8,3 +8,7 @@ bool verdict_reason_upgrade(const struct swarm_seen *s, struct verdict_reason *o
     phrase_add(out->problem, " an older release, with which this node cannot work");
     return out->advice.nodes.count > 0;
 }
+
+bool verdict_reason_blocked_upgrade(const struct swarm_seen *s, struct verdict_reason *out) {
+    return lacks_quorum(s) && verdict_reason_upgrade(s, out);
+}
