@@ -94,8 +94,6 @@ void rescue_print_new_swarm(const char *dir) {
     char others[SYSTEM_UNITS_SIZE];
     const bool has_others = system_services(dir, others) > 0;
     puts("done: the node is now a new swarm.");
-    puts("Unless 'shoal status' then notes the loss, which needs protocol 13, run no 'sync --delete' from it\n"
-         "before you have copied the lost files back.");
     if (system_service_of(dir, &own)) {
         puts("To start it, run:");
         if (has_others) {

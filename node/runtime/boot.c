@@ -199,13 +199,25 @@ static bool replicas_match(struct node *n) {
     return true;
 }
 
+static bool can_hold_upgrade(struct node *n) {
+    const struct members_tuning *tuning = &n->params.tuning.members;
+    if (!tuning->hold_upgrade || node_protocol_required(n) >= tuning->protocol_oldest) {
+        return true;
+    }
+    report_failed(
+        &n->report, ERR_REFUSED,
+        "--upgrade hold works only from the previous release, and this directory is older; make a backup with "
+        "its old program, and then start this one without the option, which cannot be undone");
+    return false;
+}
+
 void boot_start(void *node) {
     struct node *n = node;
     ticket_release(&n->ticket); /* wipe it: it may still admit other nodes, and is no longer needed */
     if (!option_matches(n, "arcs", n->params.arcs, 1u << n->swarm.settings.bits, "the number cannot be changed")) {
         return;
     }
-    if (!replicas_match(n)) {
+    if (!replicas_match(n) || !can_hold_upgrade(n)) {
         return;
     }
 

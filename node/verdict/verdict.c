@@ -280,41 +280,6 @@ static bool reason_unconfirmed(const struct swarm_seen *s, struct verdict_reason
     return explain_unconfirmed(s, "", out) || explain_unwitnessed(s, "", out);
 }
 
-/* Returns the reachable member with this address, or 0. */
-static uint32_t node_at(const struct swarm_seen *s, const char *addr) {
-    for (const struct client_member *member = s->members; member < s->members + s->count; member++) {
-        if (member->alive && strcmp(member->addr, addr) == 0) {
-            return member->node;
-        }
-    }
-    return 0;
-}
-
-/* A member without replicas degrades nothing. */
-static bool reason_foreign(const struct swarm_seen *s, struct verdict_reason *out) {
-    for (const struct client_member *member = s->members; member < s->members + s->count; member++) {
-        const struct fact *foreign = facts_find(s->facts, FACT_FOREIGN, member->node);
-        if (!foreign || !is_unexpectedly_down(member) || member->replicas == 0) {
-            continue;
-        }
-        const uint32_t successor = node_at(s, foreign->text);
-        if (successor != 0) {
-            phrase_add(out->problem,
-                       "node %" PRIu32 " seems to have been replaced (node %" PRIu32 " has its address %s)",
-                       member->node, successor, foreign->text);
-            out->advice.kind = REMEDY_START_OR_REMOVE;
-        } else {
-            phrase_add(out->problem,
-                       "another swarm or program seems to have the address %s of node %" PRIu32
-                       ": it accepts connections, but rejects this node",
-                       foreign->text, member->node);
-        }
-        node_list_append(&out->advice.nodes, member->node);
-        return true;
-    }
-    return false;
-}
-
 /* Whether no earlier fact has this kind and text. Several replicas report the same file, which must be named once. */
 static bool is_first_with_text(const struct facts *facts, const struct fact *fact) {
     const struct fact *first = facts->items;
@@ -410,8 +375,16 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
     return true;
 }
 
+static bool lacks_quorum(const struct swarm_seen *s) {
+    return is_unavailable(s) || facts_find(s->facts, FACT_NO_ROOT_QUORUM, 0);
+}
+
 static bool reason_blocked_sides(const struct swarm_seen *s, struct verdict_reason *out) {
     return (lacks_quorum(s) || verdict_side_ends(s)) && verdict_explain_sides(s, REMEDY_ABANDON_SIDE, out);
+}
+
+static bool reason_blocked_upgrade(const struct swarm_seen *s, struct verdict_reason *out) {
+    return lacks_quorum(s) && verdict_reason_upgrade(s, out);
 }
 
 static bool reason_sides(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -845,7 +818,7 @@ static const struct verdict_row {
     {.name = "suspended", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_suspended, .is_exclusive = true},
     {.name = "removed", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_removed, .is_exclusive = true},
     {.name = "rollback", .state = VERDICT_UNAVAILABLE, .describe = reason_blocked_sides, .is_exclusive = true},
-    {.name = "upgrade", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_blocked_upgrade, .is_exclusive = true},
+    {.name = "upgrade", .state = VERDICT_UNAVAILABLE, .describe = reason_blocked_upgrade, .is_exclusive = true},
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .describe = reason_leaderless},
     {.name = "rollback", .state = VERDICT_DEGRADED, .describe = reason_sides, .is_exclusive = true},
     {.name = "rollback",
@@ -864,7 +837,10 @@ static const struct verdict_row {
     {.name = "upgrade", .state = VERDICT_DEGRADED, .describe = verdict_reason_upgrade},
     {.name = "root", .state = VERDICT_DEGRADED, .describe = reason_root},
     {.name = "copies", .state = VERDICT_DEGRADED, .describe = reason_copies},
-    {.name = "foreign", .state = VERDICT_DEGRADED, .describe = reason_foreign, .remedy = REMEDY_CHECK_DIRECTORY},
+    {.name = "foreign",
+     .state = VERDICT_DEGRADED,
+     .describe = verdict_reason_foreign,
+     .remedy = REMEDY_CHECK_DIRECTORY},
     {.name = "shards", .state = VERDICT_DEGRADED, .describe = reason_shards},
     {.name = "lost",
      .state = VERDICT_DEGRADED,

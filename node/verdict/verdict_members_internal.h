@@ -120,10 +120,6 @@ static inline struct node_list nodes_down(const struct swarm_seen *s, member_is 
     return list;
 }
 
-static inline bool lacks_quorum(const struct swarm_seen *s) {
-    return is_unavailable(s) || facts_find(s->facts, FACT_NO_ROOT_QUORUM, 0);
-}
-
 static inline uint32_t count_members(const struct swarm_seen *s, member_is *is) {
     return list_members(s, is).count;
 }
@@ -175,8 +171,8 @@ bool verdict_explain_stalled_out(const struct swarm_seen *s, struct verdict_reas
 /* Replaces the advice to wait, if a stalled member may have stopped the awaited work. */
 void verdict_correct_waiting(const struct swarm_seen *s, struct verdict_reason *out);
 
-/* verdict_upgrade.c. Each returns whether it applies. */
-bool verdict_reason_blocked_upgrade(const struct swarm_seen *s, struct verdict_reason *out);
+/* verdict_refused.c. Each returns whether it applies. */
+bool verdict_reason_foreign(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_upgrade(const struct swarm_seen *s, struct verdict_reason *out);
 
 #endif

@@ -21,8 +21,7 @@ enum compression { COMPRESSION_NONE, COMPRESSION_ZSTD };
 #define STORAGE_AFTER_MS_MAX ((uint64_t)36525 * 24 * 3600 * 1000)
 
 /*
- * How a bucket stores its chunks; all zeros are the defaults. It is separate from the settings, so that an older client
- * cannot reset it by changing them.
+ * How a bucket stores its chunks; all zeros are the defaults.
  */
 struct storage_policy {
     uint64_t changed_ms;   /* since 1970; 0: never */
@@ -59,7 +58,7 @@ struct bucket_change {
     uint64_t if_created_ms; /* UPDATE, DELETE: only the record with this date; 0: any */
     /* UPDATE sets the versioning unless that is OFF, and the default retention with `object_lock`. */
     struct bucket_record record;
-    struct bucket_kind kind; /* of a new record; it is no part of `record`, which older clients decode */
+    struct bucket_kind kind; /* of a new record */
     bool sets_sse;           /* kind.sse also replaces that of an existing record */
 };
 extern const struct schema bucket_change_schema;

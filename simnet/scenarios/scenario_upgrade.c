@@ -257,6 +257,11 @@ void scenario_upgrade_skipped(struct script *s) {
     script_expect(s, node_of(d, 1)->protocol_required == PROTOCOL_NEWEST, "an old program may use the directory again");
     script_expect(s, is_reported_as_outdated(d, 1, 2), "a node of the previous release is accepted in an older swarm");
     script_expect(s, fixture_put(d, 2, "old side", FILE_BYTES) == 0, "the old programs do not continue");
+    expect_request(d, 1, CLIENT_UPGRADE_FINALIZE, ERR_PRECONDITION, "as soon as a majority");
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_run_for(d, MEETING_MS);
+    script_expect(s, !is_reported_as_outdated(d, 1, 3), "the status takes a dead node for one with an old program");
+    fixture_start(d, 3);
 
     install(d, 2, UNCAPPED);
     script_expect(s, fixture_ready(d, 1, READY_MS), "the first node does not continue");

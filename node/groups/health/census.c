@@ -18,26 +18,6 @@ static bool depends_on(const struct replica *r, struct member_domain about) {
            holds_any(r->groups, raft_config_committed(r->raft), about);
 }
 
-/* Returns whether the move is blocked: every reachable node of the placement already votes, but another is
- * unreachable. */
-static bool is_stuck(const struct replica *r) {
-    const struct raft_config *config = raft_config(r->raft);
-    const uint32_t *goal;
-    unsigned count = groups_placed(r->groups, r->group, &goal);
-    bool has_unreachable = false;
-    for (unsigned i = 0; i < count; i++) {
-        const struct raft_replica *row = raft_config_find_node(config, goal[i]);
-        bool alive = peers_alive(r->groups->params.peers, goal[i]);
-        if (roles_may_arrive(r, goal[i]) && !(row && (row->flags & RAFT_VOTER))) {
-            return false;
-        }
-        if (!alive) {
-            has_unreachable = true;
-        }
-    }
-    return has_unreachable;
-}
-
 static void count_group(const struct replica *r, struct member_domain about, struct census *out) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
@@ -46,9 +26,6 @@ static void count_group(const struct replica *r, struct member_domain about, str
     }
 
     out->named++;
-    if (is_stuck(r)) {
-        out->stuck++;
-    }
     if (!coded_readable_without(r, about)) {
         out->unreadable++;
     }
