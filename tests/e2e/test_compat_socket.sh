@@ -13,17 +13,17 @@ if [ -n "${RECORD:-}" ]; then
     exit
 fi
 
-contents() {
+listings() {
     shoal 1 bucket ls --json && shoal 1 ls -r --json files/ && shoal 1 space ls --json &&
         shoal 1 client ls --json && shoal 1 invite --list --json
 }
 
 unpack "$compat/0.9.0/stopped.tar.xz"
 start_unpacked
-contents >"$work/before" || fail "cannot list the swarm's contents"
+listings >"$work/before" || fail "cannot list the swarm's contents"
 /usr/bin/python3 "$compat/socket_exchange.py" refuse "$work/1" "$compat/0.8.0/socket.json" ||
     fail "a client of 0.8.0 is not refused"
-contents | cmp -s - "$work/before" || fail "a client of 0.8.0 has changed the swarm"
+listings | cmp -s - "$work/before" || fail "a client of 0.8.0 has changed the swarm"
 ok "a client of 0.8.0 is refused"
 
 /usr/bin/python3 "$compat/socket_exchange.py" replay "$work/1" "$compat/0.9.0/socket.json" ||
