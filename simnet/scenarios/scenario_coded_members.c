@@ -69,19 +69,21 @@ void scenario_coded_move(struct script *s) {
     fixture_end(d);
 }
 
-/* Five and four voters both have k = 3, and three of the four are a majority. With placement by real space, the full
- * voter would be the one that leaves. */
+/* Five and four voters both have k = 3, and three of the four are a majority. A narrow link keeps the shard from
+ * the voter, because a full disk would make it the one that leaves. */
 void scenario_coded_shrink(struct script *s) {
     const struct fixture_options options = {.nodes = 5, .replicas = 5, .unique = true};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     struct coded_file f = coded_put_shards(d, 5);
     uint32_t victim = placed_host(d, 4);
-    take_shard(d, victim);
+    coded_lose_chunks(d, victim);
+    coded_throttle(d, victim, true);
+    fixture_start(d, victim);
     fixture_run_for(d, 5000);
     script_expect(s, fixture_replicas(d, fixture_other(d, victim, 0), 4) == 0, "the replica count cannot be lowered");
     coded_expect_kept(&f, (struct coded_count){.shards = 4}, "while a voter that stays lacks its shard");
     script_require(s, placed_host(d, 4) == victim && coded_count(&f).shards == 4, "a voter that stays lacks its shard");
-    coded_fill_disk(d, victim, false);
+    coded_throttle(d, victim, false);
     fixture_end(d);
 }
 
@@ -292,29 +294,34 @@ static void await_walk(struct sim_fixture *d) {
     script_require(d->script, coded_metrics(d).conversion_references > before, "the leader walks its references");
 }
 
-/* Four voters have k = 3 and three have k = 2. One of the three cannot fetch its full copy. Protocol 11 has no batches,
- * which would wait for that voter before they decode anything. */
+static bool is_missing_chunks(const void *ctx) {
+    const struct swarm_node *n = ctx;
+    return chunks_are_missing(node_chunks(n->node), CODED_GROUP);
+}
+
+/* Four voters have k = 3 and three have k = 2. One of the three cannot fetch its full copy. It still has its
+ * shard, because a batch does not begin while a voter lacks one. */
 void scenario_coded_new_leader(struct script *s) {
     const struct fixture_options options = {.nodes = 4, .replicas = 4, .unique = true};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     struct coded_file f = coded_put_shards(d, 4);
     const uint32_t victim = placed_host(d, 3);
     fixture_run_for(d, CODED_PASSES_MS); /* Until the file's reference is confirmed. */
-    coded_lose_chunks(d, victim);
     coded_throttle(d, victim, true);
-    fixture_start(d, victim);
-    fixture_run_for(d, 15000);
     await_walk(d);
     const uint32_t leader = fixture_leader(d, CODED_GROUP);
     script_expect(s, fixture_replicas(d, leader, 3) == 0, "the replica count cannot be lowered");
     fixture_run_for(d, DECODING_STARTS_MS);
     script_expect(s, coded_metrics(d).chunks_coded == 0, "decoding waits for the next periodic walk");
+    script_require(s, fixture_run_until(d, CHANGE_MS, is_missing_chunks, swarm_node(&d->stage.swarm, victim)),
+                   "a voter reports that it is missing the full copy");
+    fixture_run_for(d, 2000);
     fixture_crash(d, leader, SIM_CRASH_POWER);
     fixture_run_for(d, 3000);
     script_require(s, fixture_leader(d, CODED_GROUP) != leader, "another voter leads");
     fixture_start(d, leader);
     fixture_run_for(d, 15000);
-    script_require(s, holdings_form(&d->stage.swarm, victim, &f.digest) == HOLDING_NONE, "a voter has yet to decode");
+    script_require(s, holdings_form(&d->stage.swarm, victim, &f.digest) != HOLDING_FULL, "a voter has yet to decode");
     script_expect(s, !is_joint(&f) && fixture_info(d, victim, CODED_GROUP).config.count == 4,
                   "a new leader shrinks the group before the voters that stay have decoded");
     coded_throttle(d, victim, false);

@@ -205,21 +205,33 @@ void scenario_host_out_wide(struct script *s) {
     lose_machine(s, 8, 6);
 }
 
-static void upgrade_with_space(struct script *s) {
+/* Release 0.2.0 stored no hosts in the member table. The nodes get their labels at their next start. */
+static struct sim_fixture *swarm_without_hosts(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 4, .bits = 4, .machines = 3, .protocol_cap = PROTOCOL_BASE + 1});
-    const struct wanted any = {.sim_fixture = d};
-    put_files(d, 1, "a");
+        s, &(const struct fixture_options){.nodes = 4, .bits = 4, .unique = true, .protocol_cap = PROTOCOL_BASE + 1});
+    swarm_of(d)->machines = 3;
+    return d;
+}
+
+static void upgrade_all(struct sim_fixture *d) {
     for (uint32_t host = 1; host <= 4; host++) {
-        script_require(s, has_shared_machine(&any), "an old swarm has two replicas on one machine");
         fixture_crash(d, host, SIM_CRASH_PROCESS);
         swarm_node(swarm_of(d), host)->protocol_cap = 0;
-        fixture_start(d, host);
-        script_expect(s, fixture_ready(d, host, MOVED_MS), "node %" PRIu32 " does not start", host);
-        script_expect(s, host == 4 || fixture_replicas(d, host, 4) == ERR_VERSION, "an old swarm changes its count");
-        fixture_run_for(d, host == 4 ? 0 : SOON_MS);
     }
-    fixture_run_for(d, 4 * SOON_MS); /* Several times the delay of a finalization. */
+    for (uint32_t host = 1; host <= 4; host++) {
+        fixture_start(d, host);
+    }
+    for (uint32_t host = 1; host <= 4; host++) {
+        script_expect(d->script, fixture_ready(d, host, MOVED_MS), "node %" PRIu32 " does not start", host);
+    }
+}
+
+static void upgrade_with_space(struct script *s) {
+    struct sim_fixture *d = swarm_without_hosts(s);
+    const struct wanted any = {.sim_fixture = d};
+    put_files(d, 1, "a");
+    script_require(s, has_shared_machine(&any), "an old swarm has two replicas on one machine");
+    upgrade_all(d);
     await_replicas(d, 3);
     script_expect(s, !has_shared_machine(&any), "an upgraded swarm keeps two replicas on one machine");
     fixture_end(d);
@@ -240,24 +252,18 @@ static bool has_published_host(const void *ctx) {
 static void upgrade_without_space(struct script *s) {
     const struct member_settings small = {.which = SETTING_ALLOWED, .allowed = MEMBER_ALLOWED_MIN};
     const struct member_settings all = {.which = SETTING_ALLOWED};
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){
-               .nodes = 4, .bits = 4, .machines = 3, .unique = true, .protocol_cap = PROTOCOL_BASE + 1});
+    struct sim_fixture *d = swarm_without_hosts(s);
     const struct wanted any = {.sim_fixture = d};
     script_expect(s, fixture_set(d, 1, number_of(d, 3), &small) == 0, "a capacity cannot be changed");
     fixture_run_for(d, SOON_MS);
     for (char name[] = "a"; name[0] <= 't'; name[0]++) {
         script_expect(s, fixture_put(d, 1, name, MEMBER_ALLOWED_MIN / 16) == 0, "a put fails");
     }
-    for (uint32_t host = 1; host <= 4; host++) {
-        fixture_crash(d, host, SIM_CRASH_PROCESS);
-        swarm_node(swarm_of(d), host)->protocol_cap = 0;
-        fixture_start(d, host);
-        script_expect(s, fixture_ready(d, host, MOVED_MS), "node %" PRIu32 " does not start", host);
-    }
+    upgrade_all(d);
     script_expect(s, !fixture_run_until(d, 6 * SOON_MS, has_published_host, &any),
                   "an upgrade overfills a small machine");
-    script_expect(s, fixture_replicas(d, 1, 3) == 0, "the upgrade is not finalized");
+    script_expect(s, s->failed || node_versions(swarm_node(swarm_of(d), 1)->node)->active == PROTOCOL_NEWEST,
+                  "the upgrade is not finalized");
     script_expect(s, fixture_set(d, 1, number_of(d, 3), &all) == 0, "a capacity cannot be changed");
     await_replicas(d, 3);
     fixture_end(d);

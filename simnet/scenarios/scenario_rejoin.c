@@ -102,12 +102,30 @@ void scenario_rejoin_by_address(struct script *s) {
     fixture_end(d);
 }
 
-/* A swarm on the previous protocol has no signatures, so the node needs an operator's consent. */
+/* Both new members store a wrong signature of the first one's endorsers, which have left. */
+static void spoil_endorsements(struct sim_fixture *d, uint32_t first) {
+    uint8_t key[5] = {'v'};
+    put_u32(key + 1, node_of(d, first)->number);
+    for (uint32_t host = first; host <= first + 1 && !d->script->failed; host++) {
+        fixture_crash(d, host, SIM_CRASH_PROCESS);
+        const bool has_row =
+            sim_disk_forge_row(fixture_host(d, host), DISK_LOG, TABLE_LOCAL, (struct slice){key, sizeof(key)}, 0);
+        script_require(d->script, has_row, "node %" PRIu32 " has stored the endorsements", host);
+    }
+    for (uint32_t host = first; host <= first + 1; host++) {
+        fixture_start(d, host);
+    }
+    fixture_run_for(d, 5000);
+}
+
+/* No proof verifies, as if a release without signatures had replaced the members. The node therefore needs an
+ * operator's consent. */
 static void rejoin_by_ticket(struct script *s, uint64_t behind_nat) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 2, .behind_nat = behind_nat});
     uint64_t replica = stop_absent(d);
     replace_pair(d, 1, 4);
+    spoil_endorsements(d, 4);
     fixture_start(d, ABSENT);
     script_expect(s, !fixture_run_until(d, 30000, knows_new_members, node_of(d, ABSENT)),
                   "the node takes a table from unknown nodes without a proof");
@@ -131,15 +149,17 @@ void scenario_rejoin_behind_nat(struct script *s) {
 
 /* ---- two members return to a sole voter -------------------------------------------------------------------------- */
 
-/* Hosts 4 and 5 are out while 2 and 3 drain. They return with replicas whose removal only host 1 can report. */
+/* The last two hosts are out while all others but host 1 drain. They return with replicas whose removal only host 1 can
+ * report. */
 static void return_to_sole_voter(struct sim_fixture *d) {
-    for (uint32_t host = 2; host <= 3; host++) {
+    const uint32_t last = d->stage.swarm.count;
+    for (uint32_t host = 2; host < last - 1; host++) {
         node_of(d, host)->leaving = true;
         const int rc = fixture_member(d, 1, CLIENT_DRAIN, node_of(d, host)->number, false);
         script_require(d->script, rc == 0 && fixture_run_until(d, DRAIN_MS, has_left, node_of(d, host)),
                        "a node drains");
     }
-    for (uint32_t host = 4; host <= 5; host++) {
+    for (uint32_t host = last - 1; host <= last; host++) {
         fixture_invite(d, host, 1, 0);
         fixture_start(d, host);
     }
@@ -156,35 +176,35 @@ static void stop_in_turn(struct script *s) {
     fixture_end(d);
 }
 
-static struct sim_fixture *stop_together(struct script *s) {
-    const struct fixture_options options = {.nodes = 5, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS};
+static struct sim_fixture *stop_together(struct script *s, uint32_t nodes) {
+    const struct fixture_options options = {.nodes = nodes, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     script_require(s, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
-    fixture_crash(d, 5, SIM_CRASH_POWER);
-    fixture_go_out(d, 4);
-    fixture_go_out(d, 5);
+    fixture_crash(d, nodes, SIM_CRASH_POWER);
+    fixture_go_out(d, nodes - 1);
+    fixture_go_out(d, nodes);
     return_to_sole_voter(d);
     return d;
 }
 
-/* If the groups have dropped both replicas, each still lists the other, so one of the two must be removed. */
+/* With seven nodes, the groups replace both replicas. Each still lists the other, so one of the two must be removed. */
 static void remove_one_of_two(struct script *s) {
-    struct sim_fixture *d = stop_together(s);
+    struct sim_fixture *d = stop_together(s, 7);
     fixture_run_for(d, REJOIN_MS);
 
-    fixture_crash(d, 5, SIM_CRASH_PROCESS);
-    node_of(d, 5)->left = true;
+    fixture_crash(d, 7, SIM_CRASH_PROCESS);
+    node_of(d, 7)->left = true;
     fixture_run_for(d, 5000); /* Until the others count it as unreachable. */
-    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, node_of(d, 5)->number, false) == 0, "the removal is refused");
-    fixture_crash(d, 4, SIM_CRASH_PROCESS);
-    fixture_invite(d, 4, 1, 0);
-    fixture_start(d, 4);
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, node_of(d, 7)->number, false) == 0, "the removal is refused");
+    fixture_crash(d, 6, SIM_CRASH_PROCESS);
+    fixture_invite(d, 6, 1, 0);
+    fixture_start(d, 6);
     fixture_end(d);
 }
 
 void scenario_rejoin_sole_voter(struct script *s) {
     stop_in_turn(s);
-    fixture_end(stop_together(s));
+    fixture_end(stop_together(s, 5));
     remove_one_of_two(s);
 }
 

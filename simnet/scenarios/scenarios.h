@@ -211,7 +211,7 @@
     X(sent_once, "sent-once", "a large file leaves its node once, and never through a far node")                       \
     X(slow_forwarder, "slow-forwarder", "I6, a slow or dying forwarder hardly delays a put")                           \
     X(stripes_spread, "stripes-spread", "a long read from a slow disk uses all replicas, in every kind of bucket")     \
-    X(stripes_local, "stripes-local", "I16, no stripe goes to a far, slow or old node, or leaves a fast disk")         \
+    X(stripes_local, "stripes-local", "no stripe goes to a far or slow node, or leaves a fast disk")                   \
     X(stripes_faults, "stripes-faults", "a slow or dying source hardly delays a striped read")                         \
     X(stripes_drawn, "stripes-drawn", "striped reads and forwarding, with the swarm and the faults that a seed draws") \
     X(forward_memory, "forward-memory", "I13, a forwarder keeps a chunk in memory until it is fetched, or 1 s")        \
@@ -451,7 +451,7 @@
     X(rejoin_by_proof, "rejoin-by-proof", "a member returns after two generations of members were replaced")           \
     X(rejoin_by_address, "rejoin-by-address",                                                                          \
       "a member returns at a new address with --peer, after all others were replaced")                                 \
-    X(rejoin_by_ticket, "rejoin-by-ticket", "a member returns with --join, in a swarm that has no table signatures")   \
+    X(rejoin_by_ticket, "rejoin-by-ticket", "a member returns with --join, because no proof of the table verifies")    \
     X(rejoin_behind_nat, "rejoin-behind-nat", "the same for a member behind NAT")                                      \
     X(rejoin_sole_voter, "rejoin-sole-voter", "two members return after drains have left a sole voter")                \
     X(rejoin_forged, "rejoin-forged", "I10, a drained member offers forged tables to a returning one")                 \
@@ -560,7 +560,7 @@
     X(absent_coding, "absent-coding", "files are coded while one of four to seven replicas is out")                    \
     X(absent_shard, "absent-shard", "I22, the status counts a returned node only with its shards")                     \
     X(absent_code, "absent-code", "I27, a narrower code must not make the shards of an absent host useless")           \
-    X(host_upgrade, "host-upgrade", "I16, nodes that share a machine, before and after an upgrade")                    \
+    X(host_upgrade, "host-upgrade", "nodes that share a machine, in a member table without hosts")                     \
     X(replica_count, "replica-count", "3, 5, 3, 1 and 3 replicas under load")                                          \
     X(replica_count_kept, "replica-count-kept", "a changed count, a drain, a join and a power cut")                    \
     X(replica_count_lowered, "replica-count-lowered", "I6, fewer replicas while two nodes lack chunks")                \
