@@ -171,7 +171,8 @@ bool verdict_explain_stalled_out(const struct swarm_seen *s, struct verdict_reas
 /* Replaces the advice to wait, if a stalled member may have stopped the awaited work. */
 void verdict_correct_waiting(const struct swarm_seen *s, struct verdict_reason *out);
 
-/* verdict_upgrade.c. It returns whether it applies. */
+/* verdict_refused.c. Each returns whether it applies. */
+bool verdict_reason_foreign(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_upgrade(const struct swarm_seen *s, struct verdict_reason *out);
 
 #endif

@@ -205,7 +205,7 @@ for name in buried put undone-first undone-removed undone-second; do
 done
 must shoal 1 backup "$b"
 touch "$work/stop"
-STOP_SEND=$work/stop STOP_SEND_TEXT=race/fill/ LD_PRELOAD=$TOOLS/libstop_send.so \
+STOP_SEND=$work/stop STOP_SEND_TEXT=fill/ LD_PRELOAD=$TOOLS/libstop_send.so \
     ASAN_OPTIONS="$ASAN_OPTIONS:verify_asan_link_order=0" "$SHOAL" backup -d "$work/1" "$b" >/dev/null &
 backup=$!
 pids="$pids $backup"
