@@ -26,6 +26,7 @@
 #define REPLACED_MS 15000
 #define FAR_US (200 * SIM_MS)
 #define STOP_MS (NODE_STOP_MS + 1000)
+#define SIGNATURE_FLIP 300 /* This bit of a row of endorsements is in its first signature. */
 
 static struct sim *sim_of(const struct sim_fixture *d) {
     return d->stage.swarm.sim;
@@ -609,6 +610,18 @@ void fixture_keep_records(struct sim_fixture *d, uint32_t node) {
     if (!failed(d)) {
         sim_journal_mark(fixture_host(d, node));
     }
+}
+
+void fixture_spoil_proof(struct sim_fixture *d, uint32_t node, uint32_t subject) {
+    fixture_crash(d, node, SIM_CRASH_PROCESS);
+    if (d->script->failed) {
+        return;
+    }
+    uint8_t key[5] = {'v'};
+    put_u32(key + 1, swarm_node(&d->stage.swarm, subject)->number);
+    const struct slice row = {key, sizeof(key)};
+    script_require(d->script, sim_disk_forge_row(fixture_host(d, node), DISK_LOG, TABLE_LOCAL, row, SIGNATURE_FLIP),
+                   "node %" PRIu32 " has stored the endorsements", node);
 }
 
 void fixture_lose_records(struct sim_fixture *d, uint32_t node, uint32_t behind, uint32_t count) {

@@ -156,6 +156,9 @@ void fixture_roll_back(struct sim_fixture *d, uint32_t node, const struct sim_co
  */
 void fixture_keep_records(struct sim_fixture *d, uint32_t node);
 void fixture_lose_records(struct sim_fixture *d, uint32_t node, uint32_t behind, uint32_t count);
+/* Kills the node, and falsifies its stored endorsements of the host `subject`. Its proofs of the member table then fail
+ * at nodes that do not know that member. */
+void fixture_spoil_proof(struct sim_fixture *d, uint32_t node, uint32_t subject);
 /* Gives the host a ticket from `inviter` that is valid for `lasts_ms`, or an hour if 0. */
 void fixture_invite(struct sim_fixture *d, uint32_t node, uint32_t inviter, uint64_t lasts_ms);
 /* Invites the host and starts it. */

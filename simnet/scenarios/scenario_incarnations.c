@@ -328,9 +328,10 @@ void scenario_old_copy_unreachable(struct script *s) {
 
 /*
  * An old copy also has an old member table. Some arcs are now led by members that it does not know and whose
- * connections it rejects, so it must not wait for their messages.
+ * connections it rejects, so it must not wait for their messages. If it is cut off from them, they cannot prove the
+ * table to it either.
  */
-void scenario_old_table(struct script *s) {
+static void old_table(struct script *s, bool is_cut_off) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 6, .founders = 3, .bits = 3});
     put_files(d, 1, 0, 5);
     fixture_run_for(d, 3000);
@@ -343,11 +344,25 @@ void scenario_old_table(struct script *s) {
     put_files(d, 2, 5, FILES - 5);
     fixture_crash(d, 1, SIM_CRASH_POWER);
     fixture_roll_back(d, 1, copy, SIM_ENVS_ALL);
+    for (uint32_t node = 4; node <= 6; node++) {
+        fixture_cut(d, 1, node, is_cut_off);
+    }
     fixture_start(d, 1);
     fixture_run_for(d, 20000);
+    script_expect(s, s->failed || members_count(node_members(swarm_node(&d->stage.swarm, 1)->node)) == 6,
+                  "the copy does not learn the new members");
+    if (is_cut_off) {
+        fixture_isolate(d, 1, false);
+        fixture_run_for(d, 20000);
+    }
     get_files(d, 1, FILES);
     sim_copy_free(copy);
     fixture_end(d);
+}
+
+void scenario_old_table(struct script *s) {
+    old_table(s, false);
+    old_table(s, true);
 }
 
 /* ---- lost journal records ---------------------------------------------------------------------------------------- */
@@ -645,18 +660,30 @@ void scenario_clone_cut(struct script *s) {
     fixture_end(d);
 }
 
-/* Like clone-cut, but node 2 accepts no connections. It is the only node that can report the original to the clone. */
-void scenario_clone_called_back(struct script *s) {
+/* Like clone-cut, but node 2 accepts no connections. Without node 3 as a relay, only an offer of node 2 can report
+ * the original to the clone. */
+static void clone_called_back(struct script *s, bool has_relay) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .founders = 3, .bits = 2, .hidden = 2});
     struct sim_copy *copy = start_clones(d);
     fixture_run_for(d, 10000);
-    cut_halves(d, false);
+    if (has_relay) {
+        cut_halves(d, false);
+    } else {
+        fixture_cut(d, 3, CLONE_HOST, true);
+        fixture_isolate(d, 2, false); /* Node 3 still passes on the address of the clone. */
+    }
     fixture_run_for(d, 90000);
     script_expect(s, fixture_exited_as_clone(d, CLONE_HOST) != fixture_exited_as_clone(d, 1),
                   "both the clone and the original run, or neither does");
+    cut_halves(d, false);
     sim_copy_free(copy);
     fixture_end(d);
+}
+
+void scenario_clone_called_back(struct script *s) {
+    clone_called_back(s, true);
+    clone_called_back(s, false);
 }
 
 /*
@@ -684,10 +711,10 @@ void scenario_clone_met(struct script *s) {
 }
 
 /*
- * Node 2 was isolated with a clone of node 3 while the swarm changed. It now rejects the original, which is the only
- * node that can give it those changes.
+ * Node 2 was isolated with a clone of node 3 while the swarm changed. It now rejects the original. Without a proof of
+ * the table, it still needs the original's report beside that of node 1.
  */
-void scenario_refused_reports(struct script *s) {
+static void refused_reports(struct script *s, bool has_proof) {
     const uint32_t newcomer = CLONE_HOST + 1;
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = newcomer, .founders = 3, .bits = 4});
@@ -707,14 +734,29 @@ void scenario_refused_reports(struct script *s) {
     fixture_join(d, newcomer, 1);
     script_expect(s, fixture_ready(d, newcomer, 30000), "the new node is not ready");
     fixture_run_for(d, 20000);
+    if (!has_proof) {
+        fixture_spoil_proof(d, 1, newcomer);
+        fixture_start(d, 1);
+        fixture_run_for(d, 5000);
+    }
     if (!s->failed) {
         sim_link_redirect(d->stage.swarm.sim, 2, 3, 0);
     }
     fixture_isolate(d, 2, false);
+    fixture_cut(d, 2, newcomer, !has_proof);
+    fixture_run_for(d, 10000);
+    script_expect(s, s->failed || members_count(node_members(swarm_node(&d->stage.swarm, 2)->node)) == 4,
+                  "node 2 does not learn of the new member");
+    fixture_cut(d, 2, newcomer, false);
     fixture_run_for(d, 20000);
     get_files(d, 2, 5);
     sim_copy_free(copy);
     fixture_end(d);
+}
+
+void scenario_refused_reports(struct script *s) {
+    refused_reports(s, true);
+    refused_reports(s, false);
 }
 
 static uint64_t replica_of(struct sim_fixture *d, uint32_t node, uint32_t group) {

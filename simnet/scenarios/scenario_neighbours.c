@@ -8,9 +8,10 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define NODES 16
-#define PRUNED_MS 70000  /* All unneeded sessions are closed after this time. */
-#define REPORTED_MS 3000 /* The observers' reports have reached every member after this time. */
-#define JOINS_AT_ONCE 30 /* An inviter has slots for 32 new connections. */
+#define PRUNED_MS 70000     /* All unneeded sessions are closed after this time. */
+#define REPORTED_MS 3000    /* The observers' reports have reached every member after this time. */
+#define UNOBSERVED_MS 15000 /* The members do without their observers after this time. */
+#define JOINS_AT_ONCE 30    /* An inviter has slots for 32 new connections. */
 #define FILES 12
 #define FILE_SIZE 100000
 
@@ -303,6 +304,37 @@ void scenario_neighbours_sought(struct script *s) {
     const struct fixture_call *get = fixture_send(d, other, USER_GET, name, 0, CLIENT_ANY);
     script_expect(s, fixture_wait_response(d, get, 1500) && get->result.status == 0,
                   "a report keeps a node from a member that it can reach");
+    fixture_end(d);
+}
+
+static uint32_t running_distant_host(struct sim_fixture *d) {
+    for (uint32_t host = 1; host <= NODES; host++) {
+        for (uint32_t other = 1; other <= NODES && node_of(d, host); other++) {
+            if (is_distant(d, other, host)) {
+                return host;
+            }
+        }
+    }
+    script_require(d->script, false, "two running members have no session");
+    return 1;
+}
+
+/* Without observers, a node that still reaches most of its neighbours has only their pings to learn from. */
+void scenario_neighbours_unobserved(struct script *s) {
+    struct sim_fixture *d = sparse_swarm(s, (struct fixture_options){.nodes = NODES, .bits = 4}, NODES);
+    for (uint32_t host = 1; host <= NODES; host++) {
+        if (observes(d, host)) {
+            fixture_crash(d, host, SIM_CRASH_POWER);
+        }
+    }
+    fixture_run_for(d, UNOBSERVED_MS);
+    const uint32_t victim = running_distant_host(d);
+    fixture_crash(d, victim, SIM_CRASH_POWER);
+    fixture_run_for(d, UNOBSERVED_MS);
+    for (uint32_t host = 1; host <= NODES; host++) {
+        script_expect(s, !node_of(d, host) || !peers_alive(node_peers(node_of(d, host)), member_of(d, victim)),
+                      "node %" PRIu32 " does not learn of a failure", host);
+    }
     fixture_end(d);
 }
 

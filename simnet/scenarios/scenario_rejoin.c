@@ -102,22 +102,6 @@ void scenario_rejoin_by_address(struct script *s) {
     fixture_end(d);
 }
 
-/* Both new members store a wrong signature of the first one's endorsers, which have left. */
-static void spoil_endorsements(struct sim_fixture *d, uint32_t first) {
-    uint8_t key[5] = {'v'};
-    put_u32(key + 1, node_of(d, first)->number);
-    for (uint32_t host = first; host <= first + 1 && !d->script->failed; host++) {
-        fixture_crash(d, host, SIM_CRASH_PROCESS);
-        const bool has_row =
-            sim_disk_forge_row(fixture_host(d, host), DISK_LOG, TABLE_LOCAL, (struct slice){key, sizeof(key)}, 0);
-        script_require(d->script, has_row, "node %" PRIu32 " has stored the endorsements", host);
-    }
-    for (uint32_t host = first; host <= first + 1; host++) {
-        fixture_start(d, host);
-    }
-    fixture_run_for(d, 5000);
-}
-
 /* No proof verifies, as if a release without signatures had replaced the members. The node therefore needs an
  * operator's consent. */
 static void rejoin_by_ticket(struct script *s, uint64_t behind_nat) {
@@ -125,7 +109,11 @@ static void rejoin_by_ticket(struct script *s, uint64_t behind_nat) {
         s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 2, .behind_nat = behind_nat});
     uint64_t replica = stop_absent(d);
     replace_pair(d, 1, 4);
-    spoil_endorsements(d, 4);
+    fixture_spoil_proof(d, 4, 4);
+    fixture_spoil_proof(d, 5, 4);
+    fixture_start(d, 4);
+    fixture_start(d, 5);
+    fixture_run_for(d, 5000);
     fixture_start(d, ABSENT);
     script_expect(s, !fixture_run_until(d, 30000, knows_new_members, node_of(d, ABSENT)),
                   "the node takes a table from unknown nodes without a proof");

@@ -282,7 +282,9 @@ void scenario_upgrade_old_copy(struct script *s) {
     fixture_roll_back(d, 3, backup, SIM_ENVS_ALL);
     sim_copy_free(backup);
     start_program(d, 3, UNCAPPED);
-    script_expect(s, fixture_ready(d, 3, READY_MS), "the copy does not work with the previous release");
+    script_expect(s, fixture_ready(d, 3, READY_MS), "the copy does not start");
+    fixture_run_for(d, MEETING_MS);
+    script_expect(s, fixture_put(d, 3, "held", FILE_BYTES) == 0, "the copy does not work with the previous release");
     install(d, 1, UNCAPPED);
     install(d, 2, UNCAPPED);
     script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "the copy ends the hold");

@@ -12,6 +12,7 @@
 #define SPACE "drill/watched"
 #define PROGRESS_MS 6000 /* An idle watch reports its revision within this time. */
 #define CUT_OFF_MS 10000 /* An isolated node's watch reports that within this time. */
+#define QUERY_TIMEOUT_MS 3000
 #define FILLS 20         /* Transactions of SPACE_STEPS_MAX keys each, for several pages. */
 #define SETTLED_MS 15000 /* The leaders move to their preferred nodes within this time. */
 #define PUSH_MS 60       /* On a LAN, a change reaches a waiting client this soon after its writer. */
@@ -117,7 +118,7 @@ void scenario_watch_reset_cut(struct script *s) {
 
 /* The second watch starts during the isolation, at an earlier revision than the node will next read for the first. */
 void scenario_watch_cut_off(struct script *s) {
-    const struct watching w = begin_with(s, (struct fixture_options){0});
+    const struct watching w = begin(s);
     uint64_t old = put(&w, "a", "1");
     const struct client_message resume = {
         .kind = CLIENT_WATCH,
@@ -136,6 +137,31 @@ void scenario_watch_cut_off(struct script *s) {
     space_exchange_expect_text(first, "a=2 a=3 ");
     space_exchange_expect_text(second, "a=2 a=3 ");
     fixture_end(w.d);
+}
+
+/* The query of the second watch times out just before the isolation ends, and the shared query succeeds first. */
+static void fail_beside_shared_query(struct script *s, uint64_t delay_ms) {
+    const struct watching w = begin(s);
+    const uint64_t old = put(&w, "a", "1");
+    const struct client_message resume = {
+        .kind = CLIENT_WATCH,
+        .u.space = {.name = space_test_text(SPACE), .keys.span = SPACE_PREFIX, .revision = old, .incarnation = old}};
+    (void)put(&w, "a", "2");
+    space_exchange_expect_text(space_send_watch(w.d, w.outsider, SPACE, "", old), "a=2 ");
+    fixture_run_for(w.d, delay_ms);
+    fixture_isolate(w.d, w.outsider, true);
+    const struct space_exchange *second = space_send_message(w.d, w.outsider, &resume);
+    (void)put(&w, "a", "3");
+    fixture_run_for(w.d, QUERY_TIMEOUT_MS);
+    fixture_isolate(w.d, w.outsider, false);
+    space_exchange_expect_text(second, "a=2 a=3 ");
+    fixture_end(w.d);
+}
+
+void scenario_watch_behind_shared(struct script *s) {
+    for (uint64_t delay_ms = 0; delay_ms < PROGRESS_MS; delay_ms += 1000) {
+        fail_beside_shared_query(s, delay_ms);
+    }
 }
 
 void scenario_watch_late_replica(struct script *s) {

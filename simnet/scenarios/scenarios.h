@@ -101,6 +101,7 @@
     X(neighbours_status, "neighbours-status", "all nodes report the same status, without dialling")                    \
     X(neighbours_usage, "neighbours-usage", "a distant member learns of a full disk")                                  \
     X(neighbours_clock, "neighbours-clock", "I10, a wrong clock on a node that is connected to a minority")            \
+    X(neighbours_unobserved, "neighbours-unobserved", "a distant member fails while the root group is down")           \
     X(neighbours_sought, "neighbours-sought", "a request to a member that only the root group cannot reach")           \
     X(routes_after_table, "routes-after-table", "leaders announce routes to a node whose member table is outdated")    \
     X(route_corrected, "route-corrected", "I10, the next leader corrects a wrong route on every node")                 \
@@ -267,6 +268,7 @@
     X(watch_filtered, "watch-filtered", "filtered watches report their progress, and resume on another node")          \
     X(watch_recreated, "watch-recreated", "watches of a space that is removed and recreated")                          \
     X(watch_cut_off, "watch-cut-off", "watches at an isolated node without a replica")                                 \
+    X(watch_behind_shared, "watch-behind-shared", "a watch has failed, and the next shared page begins after it")      \
     X(watch_reset_cut, "watch-reset-cut", "a node is isolated while it resets a watch")                                \
     X(watch_late_replica, "watch-late-replica", "a watch resumes at a replica that is behind it")                      \
     X(watch_pages, "watch-pages", "changes of several pages, and a listing that must restart")                         \
@@ -424,7 +426,7 @@
     X(clone_called_back, "clone-called-back",                                                                          \
       "I9, a clone is partitioned from an original whose peer accepts no connections")                                 \
     X(clone_met, "clone-met", "I9, a node reaches the original before the clone when a partition heals")               \
-    X(refused_reports, "refused-reports", "I9, only a rejected original knows the swarm's latest changes")             \
+    X(refused_reports, "refused-reports", "I9, a rejected original must confirm the swarm's latest changes")           \
     X(moved, "moved", "I9, data directories are moved: first one, then all")                                           \
     X(clone_of_lossy, "clone-of-lossy", "I9, a clone is accepted before its original, which has lost records")         \
     X(moved_doubted, "moved-doubted", "I9, a peer takes a moved node for a clone, and then fails")                     \
