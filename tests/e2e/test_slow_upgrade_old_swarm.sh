@@ -90,10 +90,13 @@ refuses_new_client() {
     mkdir "$work/local"
     echo only >"$work/local/copy"
     for command in 'ls files/' 'cat files/last' 'rm files/last' "put $work/local/copy files/last" 'counter add visits' \
-        "sync --back --delete $work/local files/tree/" "sync --delete $work/local files/tree/" "backup $work/backup"; do
+        "sync --delete $work/local files/tree/" "backup $work/backup"; do
         # shellcheck disable=SC2086 # a command with its arguments
         refused 1 'shoal upgrade finalize' "${command%% /*}" shoal 1 $command
     done
+    # It goes on after a failed read of the record of loss, so it reports two refusals.
+    run shoal 1 sync --back --delete "$work/local" files/tree/
+    { [ "$status" -eq 1 ] && grep -q 'shoal upgrade finalize' "$work/stderr"; } || fail 'sync --back is not refused'
     [ "$(cd "$work/local" && echo *)" = copy ] || fail 'a refused sync has changed its directory'
     refused 1 'shoal upgrade finalize' 'ok-to-stop' shoal 1 ok-to-stop 1
     upgrade_shows 1 ".active == $old_protocol and .held" || fail 'upgrade does not show the swarm'
