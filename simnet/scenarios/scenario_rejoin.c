@@ -137,17 +137,19 @@ void scenario_rejoin_behind_nat(struct script *s) {
 
 /* ---- two members return to a sole voter -------------------------------------------------------------------------- */
 
-/* The last two hosts are out while all others but host 1 drain. They return with replicas whose removal only host 1 can
- * report. */
-static void return_to_sole_voter(struct sim_fixture *d) {
-    const uint32_t last = d->stage.swarm.count;
-    for (uint32_t host = 2; host < last - 1; host++) {
+static void drain_pair(struct sim_fixture *d, uint32_t first) {
+    for (uint32_t host = first; host <= first + 1; host++) {
         node_of(d, host)->leaving = true;
         const int rc = fixture_member(d, 1, CLIENT_DRAIN, node_of(d, host)->number, false);
         script_require(d->script, rc == 0 && fixture_run_until(d, DRAIN_MS, has_left, node_of(d, host)),
                        "a node drains");
     }
-    for (uint32_t host = last - 1; host <= last; host++) {
+}
+
+/* Hosts 4 and 5 are out while 2 and 3 drain. They return with replicas whose removal only host 1 can report. */
+static void return_to_sole_voter(struct sim_fixture *d) {
+    drain_pair(d, 2);
+    for (uint32_t host = 4; host <= 5; host++) {
         fixture_invite(d, host, 1, 0);
         fixture_start(d, host);
     }
@@ -164,35 +166,47 @@ static void stop_in_turn(struct script *s) {
     fixture_end(d);
 }
 
-static struct sim_fixture *stop_together(struct script *s, uint32_t nodes) {
-    const struct fixture_options options = {.nodes = nodes, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS};
+static struct sim_fixture *stop_together(struct script *s, uint32_t hosts) {
+    const struct fixture_options options = {
+        .nodes = hosts, .founders = 5, .bits = 3, .replicas = 5, .out_after_ms = OUT_MS};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     script_require(s, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
-    fixture_crash(d, nodes, SIM_CRASH_POWER);
-    fixture_go_out(d, nodes - 1);
-    fixture_go_out(d, nodes);
-    return_to_sole_voter(d);
+    fixture_crash(d, 5, SIM_CRASH_POWER);
+    fixture_go_out(d, 4);
+    fixture_go_out(d, 5);
     return d;
 }
 
-/* With seven nodes, the groups replace both replicas. Each still lists the other, so one of the two must be removed. */
+static void return_as_learners(struct script *s) {
+    struct sim_fixture *d = stop_together(s, 5);
+    return_to_sole_voter(d);
+    fixture_end(d);
+}
+
+/* Hosts 6 and 7 replace both replicas, and leave again. Each of the two still lists the other, so one must be removed.
+ */
 static void remove_one_of_two(struct script *s) {
     struct sim_fixture *d = stop_together(s, 7);
+    add_member(d, 6, 1);
+    add_member(d, 7, 1);
+    fixture_run_for(d, OUT_MS);
+    drain_pair(d, 6);
+    return_to_sole_voter(d);
     fixture_run_for(d, REJOIN_MS);
 
-    fixture_crash(d, 7, SIM_CRASH_PROCESS);
-    node_of(d, 7)->left = true;
+    fixture_crash(d, 5, SIM_CRASH_PROCESS);
+    node_of(d, 5)->left = true;
     fixture_run_for(d, 5000); /* Until the others count it as unreachable. */
-    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, node_of(d, 7)->number, false) == 0, "the removal is refused");
-    fixture_crash(d, 6, SIM_CRASH_PROCESS);
-    fixture_invite(d, 6, 1, 0);
-    fixture_start(d, 6);
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, node_of(d, 5)->number, false) == 0, "the removal is refused");
+    fixture_crash(d, 4, SIM_CRASH_PROCESS);
+    fixture_invite(d, 4, 1, 0);
+    fixture_start(d, 4);
     fixture_end(d);
 }
 
 void scenario_rejoin_sole_voter(struct script *s) {
     stop_in_turn(s);
-    fixture_end(stop_together(s, 5));
+    return_as_learners(s);
     remove_one_of_two(s);
 }
 
