@@ -18,7 +18,7 @@ void absences_list_possible(const char *pattern, struct absence_names *out);
 
 /* Runs the history options->absence, and compares it with its row of the baseline. */
 void absences_play(const struct run_options *options, struct run_result *result);
-/* Runs the history as release 0.8.0, and prints its row on standard output. It has none if no node goes out. */
+/* Runs the history as the previous release, and prints its row on standard output, unless no node goes out. */
 void absences_record(const struct run_options *options, struct run_result *result);
 
 #endif
