@@ -36,6 +36,7 @@ struct raw {
     size_t received; /* bytes received */
     struct frame_reader frames;
     int replies, removal_notices, status;
+    int proof_requests;
     struct peer_incarnation life; /* the incarnation that the node reported to it */
     uint64_t closed_us;
 };
@@ -213,6 +214,11 @@ static inline int raw_frame(void *ctx, const uint8_t *frame, size_t size) {
         r->removal_notices++;
         return 0;
     }
+    struct peer_request request;
+    if (kind == PEER_REQUEST && peer_request_decode(frame, size, &request) == 0 && request.op == OP_TABLE_PROOF) {
+        r->proof_requests++;
+        return 0;
+    }
     if (kind == PEER_INCARNATION) {
         return peer_incarnation_decode(frame, size, &r->life);
     }
@@ -235,6 +241,8 @@ static inline void raw_accepted(void *ctx, struct net_conn *c) {
 
 static inline void raw_handshake(struct raw *r) {
     struct hello hello = {.role = r->behaviour == AS_MEMBER ? HELLO_MEMBER : HELLO_JOINING,
+                          .protocol_newest = PROTOCOL_NEWEST,
+                          .protocol_active = PROTOCOL_NEWEST,
                           .lane = LANE_CONTROL,
                           .claim = {.life = {.number = r->behaviour == AS_MEMBER}}};
     uint8_t prologue[sizeof(WIRE_PROTOCOL) - 1 + 32];

@@ -30,15 +30,24 @@ static uint64_t noticed_after_ms(struct fixture *f, uint64_t pause_ms) {
     return f->hosts[1].suspected_us == 0 ? 0 : (f->hosts[1].suspected_us - stopped_us) / SIM_MS;
 }
 
+/* Only peers with the traffic of a group exchange frequent pings. */
+static void exchange_request(struct fixture *f) {
+    struct buf empty;
+    buf_init(&empty, PEER_BODY_MAX);
+    peers_request(f->hosts[1].station.peers, 2, LANE_CONTROL, OP_QUERY, &empty, 1000, on_response, f);
+    run_ms(f, 500);
+}
+
 TEST(a_peer_that_was_late_is_waited_for, setup, teardown) {
     struct fixture *f = two_members(state);
+    exchange_request(f);
     assert_in_range(noticed_after_ms(f, 1500), PEERS_DEAD_MS - PEERS_PING_MS - 5, PEERS_DEAD_MS + 5);
     assert_int_equal(noticed_after_ms(f, 1500), 0);
     (void)noticed_after_ms(f, 3500);
+    exchange_request(f);
     assert_in_range(noticed_after_ms(f, 4500), PEERS_DEAD_MAX_MS - PEERS_PING_MS - 5, PEERS_DEAD_MAX_MS + 5);
     run_ms(f, 60000);
-    send_request(f, 2, LANE_CONTROL, 1000);
-    run_ms(f, 500);
+    exchange_request(f);
     assert_in_range(noticed_after_ms(f, 1500), PEERS_DEAD_MS - PEERS_PING_MS - 5, PEERS_DEAD_MS + 5);
 }
 
@@ -145,10 +154,11 @@ TEST(a_broken_session_is_noticed_at_once, setup, teardown) {
     assert_true(f->hosts[1].suspected_us <= killed_us + 50 * SIM_MS);
 }
 
-/* After its own pause, the node has unread input from its peers, so they were not unreachable. */
+/* After its own pause, the node has unread input from its peers, so they were not unreachable. After
+ * PEERS_STALE_MS without a ping, the peer would close its session. */
 TEST(a_node_that_was_held_up_does_not_blame_the_others, setup, teardown) {
     struct fixture *f = two_members(state);
-    sim_host_pause(sim_host(f->sim, 1), sim_now_us(f->sim) + 5 * (uint64_t)SIM_SECOND);
+    sim_host_pause(sim_host(f->sim, 1), sim_now_us(f->sim) + 3500 * SIM_MS);
     run_ms(f, 8000);
     assert_int_equal(f->hosts[1].suspected, 0);
     assert_true(f->hosts[2].suspected > 0);

@@ -9,16 +9,23 @@ static void assert_cut_off(struct fixture *f, const struct raw *r) {
     assert_true(f->hosts[1].logs > 0);
 }
 
-/* The key may belong to a member that this node does not know yet, so only repeated attempts are logged. */
+/* The key may belong to a member that this node does not know yet, so repeated attempts get a request for a proof. */
 TEST(a_key_of_no_member_is_cut_off, setup, teardown) {
     struct fixture *f = two_members(state);
-    for (size_t i = 0; i < 4; i++) {
-        struct raw *r = raw_dial(f, i, AS_MEMBER, &f->outsider);
-        run_ms(f, 500);
-        assert_null(r->conn);
-        assert_int_equal(f->hosts[1].logs, i == 3);
-        run_ms(f, 3500);
-    }
+    const struct raw *first = raw_dial(f, 0, AS_MEMBER, &f->outsider);
+    run_ms(f, 500);
+    assert_null(first->conn);
+    assert_int_equal(first->proof_requests, 0);
+    assert_int_equal(f->hosts[1].logs, 0);
+    run_ms(f, 3500);
+
+    struct raw *second = raw_dial(f, 1, AS_MEMBER, &f->outsider);
+    run_ms(f, 500);
+    assert_int_equal(second->proof_requests, 1);
+    raw_request(second, 1, OP_MEMBERS, 1);
+    run_ms(f, PEERS_HANDSHAKE_MS);
+    assert_null(second->conn);
+    assert_int_equal(second->replies, 0);
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
