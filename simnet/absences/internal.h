@@ -62,8 +62,8 @@ struct absence_outcome {
 
 struct absence_baseline {
     uint32_t out_count;               /* disks that go out, in the absence with the fewest */
-    struct absence_outcome release;   /* of 0.8.0 */
-    struct absence_outcome never_out; /* of 0.8.0 with --out-after 0 */
+    struct absence_outcome release;   /* of 0.9.0 */
+    struct absence_outcome never_out; /* of 0.9.0 with --out-after 0 */
 };
 
 enum absence_rule { RULE_RELEASE, RULE_OLD_FILES, RULE_RECOVERY, RULE_VOTE, RULE_VERDICT, ABSENCE_RULES };
