@@ -175,8 +175,8 @@ static bool reaches_older_swarm(struct fixture *f, struct client_message request
 }
 
 TEST(an_older_swarm_gets_only_the_requests_that_lead_to_its_upgrade, setup, teardown) {
-    for (uint8_t action = 0; action < CLIENT_ACTIONS; action++) {
-        const struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = action};
+    for (int action = 0; action < CLIENT_ACTIONS; action++) {
+        const struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = (uint8_t)action};
         assert_int_equal(reaches_older_swarm(*state, request),
                          action == CLIENT_DISMISS || action == CLIENT_MAY_DISMISS);
     }
