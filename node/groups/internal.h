@@ -502,6 +502,7 @@ struct groups {
         struct replica_list queue;
         struct timer timer;
         uint64_t full_pass_ms; /* Time of the last pass that also rechecked the ready groups. */
+        uint64_t unblocked_ms; /* When no ready group last waited for moves_max. */
     } reconcile;
 
     /* balance.c */
