@@ -45,7 +45,7 @@ for pair in b.txt:333 c.pdf:1 a.txt:22 sub/d.txt:4444; do
 done
 prints 'docs/a.txt docs/c.pdf docs/b.txt docs/sub/' shoal ls -t docs
 prints 'docs/c.pdf docs/a.txt docs/b.txt docs/sub/d.txt' shoal ls -RS --reverse docs
-prints "$(shoal ls -r docs | xargs)" shoal ls --re docs
+refused 2 'ambiguous.*--recursive' 'an ambiguous abbreviation' shoal ls --re docs
 prints "$(shoal ls -H -t docs | xargs)" shoal ls -lht docs
 refused 0 'reverse reverses' 'ls -ltr' shoal ls -ltr docs
 [ "$(shoal ls --json -S docs/a docs/sub/ | jq -c 'map(.size)')" = '[4,2]' ] || fail "ls of two prefixes"
