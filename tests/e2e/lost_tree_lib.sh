@@ -17,15 +17,24 @@ find_lost_tree() {
     return 1
 }
 
-# Leaves the nodes $survivor, 4 and 5, and the bucket $tree, whose tree is lost.
-lose_tree() {
-    echo text >"$work/small"
-    swarm 3 --arcs 2 --replicas 1 # No node has both arcs.
+# The placement depends on the nodes' random keys, and sometimes gives both arcs to one node.
+split_arcs() {
+    rm -rf "${work:?}"/[123] "$work"/[123].log
+    swarm 3 --arcs 2 --replicas 1
     for tree in $(seq -f tree%g 24); do
         shoal 1 bucket create "$tree" layout=fs || fail "cannot create a file system"
     done
     kill_nodes 1 2 3
-    find_survivor || fail "no node has one arc"
+    find_survivor
+}
+
+# Leaves the nodes $survivor, 4 and 5, and the bucket $tree, whose tree is lost.
+lose_tree() {
+    echo text >"$work/small"
+    for attempt in 1 2 3 4 5 6; do
+        split_arcs && break
+        [ "$attempt" -lt 6 ] || fail "no node has one arc"
+    done
     expect 0 "the rescue" shoal "$survivor" rescue --alone --empty-arcs --yes
     start "$survivor"
     join 4 "$survivor"
