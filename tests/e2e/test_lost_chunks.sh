@@ -173,7 +173,7 @@ expect 7 'status reports them' shoal 21 status
 grep -q "restart any node.*restore --lost BACKUP.*shoal undo.*shoal rm --now" "$work/stdout" ||
     fail "its advice: $(cat "$work/stdout")"
 
-expect 0 '--l still means --list' "$SHOAL" restore --l "$work/backup"
+refused 2 'ambiguous' 'an ambiguous abbreviation' "$SHOAL" restore --l "$work/backup"
 refused 2 'takes no name' '--lost with a name' shoal 21 restore --lost "$work/backup" b
 expect 7 'a dry run' shoal 21 restore --lost -n "$work/backup"
 grep -qx 'repair secret/salaries' "$work/stdout" || fail "it prints: $(cat "$work/stdout")"
