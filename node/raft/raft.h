@@ -206,8 +206,8 @@ enum raft_event_kind {
  *
  * RAFT_EV_TRANSFER: fails with ERR_NOT_LEADER, with ERR_BUSY unless the leader is settled, and with ERR_INVALID unless
  * the target is another voter. A leader with missing state need not be settled: a committed entry of its term and no
- * other transfer suffice. Proposals get ERR_BUSY until the target has caught up and campaigned, or an election timeout
- * has passed.
+ * other transfer suffice. Proposals get ERR_BUSY until the target has caught up and campaigned. It has an election
+ * timeout for each of the two.
  *
  * RAFT_EV_RESCUE: outside Raft. In a higher term, the replica appends a configuration in which it is the only voter,
  * and a command. Committed entries that it lacks are lost. The host must ensure that no other replica can lead again.

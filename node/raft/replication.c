@@ -356,6 +356,11 @@ bool raft_leader_settled(const struct raft *r) {
            raft_own_term_committed(r);
 }
 
+/* The target's next write waits for the one in progress. */
+static void renew_transfer_deadline(struct raft *r) {
+    r->transfer_ms = r->now_ms + r->timing.election_max_ms + 2 * (uint64_t)r->sync_ms;
+}
+
 int raft_on_transfer(struct raft *r, uint64_t to) {
     if (r->role != RAFT_LEADER) {
         return ERR_NOT_LEADER;
@@ -370,8 +375,8 @@ int raft_on_transfer(struct raft *r, uint64_t to) {
         return ERR_INVALID;
     }
     r->transfer_to = to;
-    r->transfer_ms = r->now_ms + r->timing.election_max_ms + 2 * (uint64_t)r->sync_ms; /* the target must catch up */
     r->transfer_sent = false;
+    renew_transfer_deadline(r);
     return 0;
 }
 
@@ -622,6 +627,7 @@ void raft_leader_send(struct raft *r, struct raft_update *out) {
         }
         if (peer->id == r->transfer_to && !r->transfer_sent && peer->match == raft_log_last(&r->log)) {
             send_timeout_now(r, peer, out);
+            renew_transfer_deadline(r); /* One more entry would cost the target the election that it now begins. */
         }
     }
 }

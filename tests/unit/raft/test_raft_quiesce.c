@@ -472,6 +472,24 @@ TEST(heir_is_brought_up_to_date_first) {
     cluster_free(c);
 }
 
+TEST(heir_that_catches_up_late_still_has_time_to_campaign) {
+    struct cluster *c = quiesced_cluster(3);
+    assert_int_equal(cluster_propose(c, 1, "x"), 0);
+    struct raft_event event = {.kind = RAFT_EV_TRANSFER, .transfer = 3};
+    assert_int_equal(cluster_step(c, 1, event), 0);
+    c->now_ms += CLUSTER_TIMING.election_max_ms - 1;
+    cluster_deliver(c, 1, 3);
+    cluster_persist(c, 3);
+    cluster_deliver(c, 3, 1);
+    c->now_ms += CLUSTER_TIMING.heartbeat_ms;
+    cluster_tick(c, 1);
+    assert_int_equal(cluster_propose(c, 1, "y"), ERR_BUSY);
+    cluster_settle(c);
+    assert_int_equal(cluster_role(c, 3), RAFT_LEADER);
+    assert_int_equal(cluster_status(c, 3).term, 2);
+    cluster_free(c);
+}
+
 TEST(transfer_that_fails_ends) {
     struct cluster *c = quiesced_cluster(3);
     struct raft_event event = {.kind = RAFT_EV_TRANSFER, .transfer = 3};
