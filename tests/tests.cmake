@@ -168,7 +168,7 @@ if(NOT SHOAL_SANITIZE)
   add_test(NAME sim_short_seed COMMAND shoal-simnet --seed 1 --minutes 2 --twice)
   set_tests_properties(sim_short_seed PROPERTIES LABELS sim TIMEOUT 600 COST 100)
 
-  foreach(kind dead-disks dead-majority dead-root dead-stale dead-rewritten dead-in-turn role-change coding-change
+  foreach(kind dead-disks dead-majority dead-root dead-stale dead-rewritten dead-removed dead-in-turn role-change coding-change
                rotten-chunks rotten-rows bad-page sole-voter rolled-back)
     string(REPLACE - _ name sim_disaster_${kind})
     add_test(NAME ${name} COMMAND $<TARGET_FILE:shoal-simnet> --disaster ${kind} --seeds 1..4)

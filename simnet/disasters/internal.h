@@ -22,6 +22,7 @@ struct inventory_file {
     bool is_removed;            /* By the operator, as advised. */
     bool is_unacknowledged;     /* Its put is running, or has failed. */
     bool is_unwanted;           /* A client has tried to remove it. */
+    bool is_copy;               /* It shares its chunks with an original. */
     bool spans_loss;            /* A disk has died since its put began. */
     bool is_on_old_disks;       /* Only they have its name, and all disks together had its content. */
 };
@@ -64,12 +65,13 @@ struct disaster {
     uint32_t lost_count;
     uint64_t delivery_us; /* The operator has no new machines or disks before this time. */
     bool has_spares_at_hand;
-    bool has_ended_side;  /* The operator has stopped the nodes of another history, and has their directories. */
-    bool has_forked;      /* The disks hold two histories, of which a rescue keeps one. */
-    bool has_lost_refs;   /* For good, and only the names on all disks together can restore them. */
-    bool has_consented;   /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
-    bool has_writers;     /* Clients put files while the operator works. */
-    bool rescues_offline; /* The operator combines the directories, although the swarm could keep running. */
+    bool has_ended_side;      /* The operator has stopped the nodes of another history, and has their directories. */
+    bool has_forked;          /* The disks hold two histories, of which a rescue keeps one. */
+    bool has_lost_refs;       /* For good, and only the names on all disks together can restore them. */
+    bool has_consented;       /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
+    bool has_writers;         /* Clients put files while the operator works. */
+    bool rescues_offline;     /* The operator combines the directories, although the swarm could keep running. */
+    bool removes_amid_rescue; /* Clients remove the unwanted files once a rescue in place has begun. */
     bool has_accepted;
     struct old_disks old;
     struct copiers copiers;
@@ -160,6 +162,7 @@ bool inventory_rewrite_files(struct disaster *d);
 /* Copies each file that has whole chunks. inventory_remove_originals then removes them in the background. */
 bool inventory_copy_files(struct disaster *d);
 void inventory_remove_originals(struct disaster *d);
+bool inventory_remove_copies(struct disaster *d);
 struct digest inventory_chunk(const struct inventory_file *file, uint64_t offset);
 /* Of a file with chunks, from the swarm's disks and `count` further stores of chunks. */
 bool inventory_can_rebuild(struct disaster *d, const struct inventory_file *file, struct store *const *others,

@@ -152,8 +152,24 @@ bool inventory_copy_files(struct disaster *d) {
         snprintf(copy->name, sizeof(copy->name), INVENTORY_PLAIN "/copy %" PRIu32, d->file_count);
         memcpy(request.name, original->name, sizeof(request.name));
         memcpy(request.after, copy->name, sizeof(request.after));
+        copy->is_copy = true;
         original->is_unwanted = true;
         if (!console_require(d, request)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool inventory_remove_copies(struct disaster *d) {
+    for (struct inventory_file *file = d->files; file < d->files + d->file_count; file++) {
+        struct user_request removal = {.kind = USER_REMOVE, .now = true};
+        if (!file->is_copy) {
+            continue;
+        }
+        memcpy(removal.name, file->name, sizeof(removal.name));
+        file->is_unwanted = true;
+        if (!console_require(d, removal)) {
             return false;
         }
     }
@@ -169,7 +185,7 @@ void inventory_remove_originals(struct disaster *d) {
     for (const struct inventory_file *file = d->files; file < d->files + d->file_count; file++) {
         struct user_request request = {.kind = USER_REMOVE, .now = true, .timeout_us = STAGE_CALL_US};
         memcpy(request.name, file->name, sizeof(request.name));
-        if (file->is_unwanted) {
+        if (file->is_unwanted && !file->is_copy) {
             user_call(sim_host(d->stage.swarm.sim, console_host(d)), &request, removal_ended, NULL);
         }
     }
@@ -304,7 +320,7 @@ bool inventory_needs_rescue(struct disaster *d) {
 
 /* Returns the rule that the loss of this file violates, or NULL. */
 static const char *judge_loss(const struct disaster *d, const struct inventory_file *file) {
-    if (file->is_unwanted && d->response.status == ERR_NOT_FOUND) {
+    if (file->is_unwanted && !file->is_reported && d->response.status == ERR_NOT_FOUND) {
         return NULL;
     }
     if (file->has_name && file->has_content && !d->has_forked) {

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "crypto/count_of.h"
+#include "node/groups/recovery/heir.h"
 #include "simnet/disasters/internal.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/swarm/copies.h"
@@ -13,6 +14,8 @@
 #define LATER_FILES 12
 #define PUT_US (40 * (uint64_t)SIM_MS)
 #define MOVE_US (200 * (uint64_t)SIM_MS)
+#define RESCUE_BEGINS_US (300 * (uint64_t)SIM_SECOND)
+#define RESCUE_POLL_US (10 * SIM_MS)
 #define LATE_OUT_MS 120000
 #define DISTURBANCES_MAX 3
 #define STALL_SECONDS 150 /* The rescue waits for the node meanwhile, through sweeps and its marking as out. */
@@ -177,6 +180,13 @@ static bool strike_stale_names(struct disaster *d) {
     return strand_stale_replica(d, inventory_rewrite_files);
 }
 
+/* The survivor revives removed copies. Their originals have the last references, and are removed during its rescue. */
+static bool strike_stale_removals(struct disaster *d) {
+    d->removes_amid_rescue = true;
+    return inventory_copy_files(d) && console_wait(d, DURABLE_SECONDS) &&
+           strand_stale_replica(d, inventory_remove_copies);
+}
+
 /* The groups are replacing the first dead disks when another one dies, so some have joint configurations. */
 static bool strike_in_turn(struct disaster *d) {
     const uint32_t host = console_host(d);
@@ -199,7 +209,34 @@ static bool strike_in_turn(struct disaster *d) {
     return true;
 }
 
+static bool all_know_of_rescue(struct stage *t) {
+    for (uint32_t host = stage_next(t, 0); host != 0; host = stage_next(t, host)) {
+        const struct swarm_node *n = swarm_node(&t->swarm, host);
+        if (n->ready && groups_rescue(node_groups(n->node)).begun == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Before the rescue has begun, a removal rightly frees the content, because no readable name needs it. */
+static bool remove_amid_rescue(struct disaster *d) {
+    for (uint64_t us = 0; us < RESCUE_BEGINS_US; us += RESCUE_POLL_US) {
+        if (all_know_of_rescue(&d->stage)) {
+            inventory_remove_originals(d);
+            return true;
+        }
+        if (!stage_run_until(&d->stage, RESCUE_POLL_US, NULL, NULL)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool disaster_disturb_rescue(struct disaster *d) {
+    if (d->removes_amid_rescue && !remove_amid_rescue(d)) {
+        return false;
+    }
     for (uint64_t left = prng_range(&d->prng, 0, DISTURBANCES_MAX); left > 0; left--) {
         inventory_begin_puts(d);
         if (!wait_a_moment(d)) {
@@ -371,6 +408,7 @@ static const struct disaster_kind kinds[] = {
     {"dead-rewritten", shape_six, strike_stale_names, .is_drawn = true},
     {"given-up", given_up_shape, .play = given_up_play, .is_drawn = true},
     {"rolled-back", shape_small, strike_rollback, .is_drawn = true},
+    {"dead-removed", shape_six, .strike = strike_stale_removals},
     {"household", household_shape, .play = household_play},
 };
 
