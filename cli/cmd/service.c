@@ -26,7 +26,7 @@
 #define SPACES "service/"
 #define COUNTERS "counter/"
 #define RENEWALS 3 /* within --ttl */
-#define CRITICAL_MS 3600000
+#define CHECK_TIMEOUT_MAX_MS 3600000
 #define INSTANCES_MAX 4096
 #define PICK_HASH "hash="
 #define TURN_SUFFIX "/turn-"
@@ -568,7 +568,7 @@ static int run_verb(struct service_command *s) {
 static int service_run(struct cli_args *args) {
     struct service_command s = {.args = args,
                                 .given = {.ttl_ms = SHOAL_TTL_DEFAULT_MS,
-                                          .critical_ms = CRITICAL_MS,
+                                          .critical_ms = SHOAL_FOREVER,
                                           .tags = json_array(),
                                           .weight = 1,
                                           .every_ms = 5000,
@@ -594,7 +594,7 @@ static const struct cli_option options[] = {
      "https:// URL must return a status from 200 to 399. Anything else is a shell command that must exit with 0.",
      CLI_FIELD(read_check, const char *, struct service_command, given.check)},
     {"check-timeout", 0, "TIME", "Fail a check after TIME (at most 1h; default 2s, or a third of --ttl).",
-     CLI_DURATION(struct service_command, given.timeout_ms, 1, CRITICAL_MS), INVALID},
+     CLI_DURATION(struct service_command, given.timeout_ms, 1, CHECK_TIMEOUT_MAX_MS), INVALID},
     {"check-insecure", 0, NULL, "Do not verify the certificate in an https:// check.",
      CLI_FLAG(struct service_command, given.insecure)},
     {"every", 0, "TIME", "Wait TIME between checks (at least 100ms; default 5s).",
@@ -603,9 +603,7 @@ static const struct cli_option options[] = {
      CLI_COUNT(struct service_command, given.fall, 1, 100), INVALID},
     {"rise", 0, "N", "Mark it passing again after N successful checks in a row (default 2).",
      CLI_COUNT(struct service_command, given.rise, 1, 100), INVALID},
-    {"remove-after", 0, "TIME",
-     "Deregister the instance when it has been critical for TIME (default 1h). With 'never', it stays, and passes "
-     "again after a repair.",
+    {"remove-after", 0, "TIME", "Deregister the instance for good when it has been critical for TIME (default never).",
      CLI_INTEGER(read_remove_after, struct service_command, given.critical_ms, 0, UINT64_MAX), INVALID},
     {"ttl", 0, "TIME", "Mark it lost when its node is unreachable for TIME (2s to 24h; default 15s).",
      CLI_DURATION(struct service_command, given.ttl_ms, SHOAL_TTL_MIN_MS, SHOAL_TTL_MAX_MS), INVALID},

@@ -206,7 +206,7 @@ static const char *keeper_step(struct registration *r) {
         start_check(r);
     }
     if (!r->passing && sys_boot_ms() - r->changed_ms >= params->critical_ms) {
-        return "deregistered because it was critical for too long; register it again, with --remove-after never to "
+        return "deregistered because it was critical for too long; register it again, without --remove-after to "
                "keep it";
     }
     if (sys_boot_ms() < r->polled_ms + DRAIN_POLL_MS) {
@@ -329,16 +329,6 @@ static void warn_of_reboot(struct registration *r, bool restorable) {
     }
 }
 
-static void note_removal_rule(const struct registration_params *params) {
-    char span[FORMAT_DURATION_MAX];
-    if (params->check && params->critical_ms != SHOAL_FOREVER && isatty(STDERR_FILENO) == 1) {
-        format_duration(params->critical_ms, span);
-        cli_note("an instance that is critical for %s is deregistered, and does not return by itself; --remove-after "
-                 "never keeps it",
-                 span);
-    }
-}
-
 static int list_and_keep(struct registration *r, bool restorable) {
     const struct registration_params *params = r->params;
     const struct shoal_registration *state;
@@ -350,7 +340,6 @@ static int list_and_keep(struct registration *r, bool restorable) {
 
     print_changes(r, state);
     warn_of_reboot(r, restorable);
-    note_removal_rule(params);
     if (params->foreground) {
         return keep_until_end(r);
     }

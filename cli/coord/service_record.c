@@ -15,6 +15,7 @@
 
 #include "cli/coord/own_node.h"
 #include "cli/proc/process.h"
+#include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
@@ -190,6 +191,10 @@ void service_record_forget(const char *dir, const struct service_record *record)
     "s:b,s:b,s:O," /* private, insecure, tags */                                         \
     "s:[IIIIIII]}" /* settings: weight, every_ms, fall, rise, ttl_ms, critical_ms, timeout_ms */
 
+/* Releases up to 0.9.0 stored this as their default. It is the user's choice only in a record that has CHOSEN. */
+#define FORMER_CRITICAL_MS 3600000
+#define CHOSEN "critical_chosen"
+
 /* Returns the record as JSON text, which the caller frees, or NULL if it cannot be encoded. */
 static char *pack_record(const struct registration_params *params, const char *node, const char *token,
                          bool is_private) {
@@ -199,6 +204,9 @@ static char *pack_record(const struct registration_params *params, const char *n
         "private", is_private, "insecure", params->insecure, "tags", params->tags, "settings",
         (json_int_t)params->weight, (json_int_t)params->every_ms, (json_int_t)params->fall, (json_int_t)params->rise,
         (json_int_t)params->ttl_ms, (json_int_t)params->critical_ms, (json_int_t)params->timeout_ms);
+    if (record && params->critical_ms == FORMER_CRITICAL_MS) {
+        CHECK(json_object_set_new(record, CHOSEN, json_true()) == 0);
+    }
     char *text = json_dumps(record, JSON_COMPACT);
     json_decref(record);
     return text;
@@ -222,6 +230,9 @@ static bool unpack_record(json_t *json, struct registration_params *params, cons
     params->rise = (uint64_t)rise;
     params->ttl_ms = (uint64_t)ttl_ms;
     params->critical_ms = (uint64_t)critical_ms;
+    if (critical_ms == FORMER_CRITICAL_MS && !json_object_get(json, CHOSEN)) {
+        params->critical_ms = SHOAL_FOREVER;
+    }
     params->timeout_ms = (uint64_t)timeout_ms;
     params->insecure = insecure;
     if (params->check[0] == '\0') {

@@ -3,14 +3,9 @@
 # shellcheck shell=dash source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 
-command -v script >/dev/null || skip "script is not installed"
 found 1 --arcs 4 --replicas 1
 cd "$work" || exit 1
 export HOME="$work/home" XDG_CONFIG_HOME="$work/config"
-
-on_terminal() { # ARGUMENTS
-    SHOAL_DATA=$work/1 SHELL=/bin/sh script -qec "'$SHOAL' $1" /dev/null </dev/null | tr -d '\r'
-}
 
 resolves() { # NAME
     shoal 1 service resolve "$1" >/dev/null 2>&1
@@ -22,11 +17,9 @@ is_empty() { # NAME
 
 # --- removal ----------------------------------------------------------------------------------------------------------
 
-check="--check 'test -e repaired' --every 100ms"
-on_terminal "service register default 10.0.0.1:1 $check" | grep -q 'critical for 1h is deregistered.*--remove-after never' ||
-    fail "a terminal does not show the rule"
-[ "$(on_terminal "service register db 10.0.0.1:1 $check --remove-after never")" = 'db 10.0.0.1:1: critical' ] ||
-    fail "a rule is shown that does not apply"
+expect 0 "a registration without a rule" shoal 1 service register db 10.0.0.1:1 --check 'test -e repaired' --every 100ms
+expect 0 "one with the former default" shoal 1 service register default 10.0.0.1:1 --check false --remove-after 1h
+[ "$(shoal 1 kv get service-registry 'default 10.0.0.1:1' | jq .critical_chosen)" = true ] || fail "the choice is not stored"
 expect 0 "a registration by a script" shoal 1 service register cache 10.0.0.1:2 --check false --remove-after 1s
 [ "$(cat stdout stderr)" = 'cache 10.0.0.1:2: critical' ] || fail "a script gets: $(cat stdout stderr)"
 refused 2 'invalid option value' "another word" shoal 1 service register db 10.0.0.1:1 --remove-after sometime
@@ -121,3 +114,33 @@ sed -n 's/^shoal: note: service \(.*\) will not resolve until you register it ag
 expect 3 "such a service is missing" shoal 2 service resolve db
 expect 0 "a new registration" shoal 2 service register db 10.0.0.1:1
 expect 0 "makes it resolve" shoal 2 service resolve db
+
+# --- hours without a repair -------------------------------------------------------------------------------------------
+
+copy_record() { # PORT FILTER: a record that the node restores at its next start
+    shoal 2 kv get service-registry 'db 10.0.0.1:1' | jq -c --arg port "$1" --arg check "$(cat closed)" \
+        '.name = "hours" | .address = "127.0.0.1:\($port)" | .token |= .[1:] + $port | .check = $check | '"$2" >record
+    shoal 2 kv put service-registry "hours 127.0.0.1:$1" "$(cat record)" >/dev/null || fail "no record"
+}
+
+has_critical() { # PORTS
+    [ "$(shoal 2 service ls --json hours | jq -r '.[] | select(.state == "critical") | .address[-1:]' | xargs)" = "$1" ]
+}
+
+python3 -u -c 'import signal, socket
+s = socket.socket(); s.bind(("127.0.0.1", 0)); print("tcp://127.0.0.1:%d" % s.getsockname()[1]); signal.pause()' >closed &
+pids="$pids $!"
+wait_for 30 "a port that refuses connections" test -s closed
+copy_record 1 .
+copy_record 2 '.settings[5] = 3600000'
+copy_record 3 '.settings[5] = 3600000 | .critical_chosen = true'
+stop_node 2
+head -c 8 /dev/zero >skipped
+ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 LD_PRELOAD=$TOOLS/libsuspend.so SUSPENDED=$work/skipped launch 2
+await 2
+wait_for 60 "three instances fail their checks" has_critical '1 2 3'
+python3 -c 'import sys; open("skipped", "r+b").write((7200).to_bytes(8, sys.byteorder))'
+wait_for 60 "the removal after a chosen hour" grep -q 'service hours 127.0.0.1:3 at .*critical for too long' 2.log
+wait_for 60 "the others stay, also with the default of release 0.9.0" has_critical '1 2'
+! grep 'service hours 127.0.0.1:[12] at' 2.log || fail "they are removed"
+ok "only a chosen time removes an instance"
