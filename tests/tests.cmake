@@ -293,7 +293,7 @@ endforeach()
 set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce test_sim_repair test_sim_swarm
              e2e_addresses e2e_backup_merge e2e_bench e2e_build e2e_captured_member e2e_compat_backup_kinds
              e2e_compat_data e2e_compat_layouts e2e_crowd e2e_damaged_stores e2e_founding e2e_full_disk e2e_hostile
-             e2e_hosts e2e_large_file e2e_last_byte e2e_lives e2e_lost_chunks e2e_lost_disk e2e_manual e2e_membership
+             e2e_hosts e2e_large_file e2e_last_byte e2e_lives e2e_lone_node e2e_lost_chunks e2e_lost_disk e2e_manual e2e_membership
              e2e_memory_large e2e_planned_exits e2e_power_cuts e2e_recipes e2e_reference e2e_renumbering e2e_s3
              e2e_service_records e2e_services e2e_space e2e_spaces e2e_supervisor e2e_tree_folders e2e_web
              APPEND PROPERTY LABELS slow)

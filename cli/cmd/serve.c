@@ -178,9 +178,9 @@ const struct cli_command command_serve = {
         "'shoal web', 'shoal dns' and 'shoal etcd' with a prefix, such as --s3-cert and --web-host. The\n"
         "address 'off' leaves out a gateway or the probes. Each option can be a variable instead:\n"
         "--s3-listen is SHOAL_S3_LISTEN.\n\n"
-        "An empty DIR becomes a new swarm with one replica, unless an option names a swarm to join. The\n"
-        "command prints a line that starts with 'serving:' when all processes are ready. 'check' exits with\n"
-        "status 0 if /readyz succeeds, and with 1 otherwise.\n\n"
+        "An empty DIR becomes a new swarm, unless an option names a swarm to join. Each node that joins it\n"
+        "adds a copy, up to three. The command prints a line that starts with 'serving:' when all processes\n"
+        "are ready. 'check' exits with status 0 if /readyz succeeds, and with 1 otherwise.\n\n"
         "A gateway that exits is restarted. If the node exits, so does the command, with the node's status.\n"
         "SIGTERM and SIGINT stop the S3 gateway and the dashboard, then the node, and then etcd and DNS.\n"
         "SIGHUP reopens the logs, and reloads the certificates and the key file of the S3 gateway.\n",

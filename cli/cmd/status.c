@@ -309,8 +309,8 @@ const struct cli_command command_status = {
         "unconfirmed, upgrade, copies, foreign, shards, lost, hung, stalled, full, damage, few, clock,\n"
         "clocks, moving and rules, and the notes space, replicas, decoding, electing, maintenance, drain,\n"
         "relay, mended, spread, hosts, zones, omitted, small, layout, rebuild, away, absences, witness,\n"
-        "idle, metadata, machine, slow, loss and review. The reason out is degraded if the absent members\n"
-        "cost a host or a zone, and a note otherwise.\n"
+        "idle, metadata, machine, slow, single, loss and review. The reason out is degraded if the absent\n"
+        "members cost a host or a zone, and a note otherwise.\n"
         "host, usable and tolerance are null if unknown. metadata_size and metadata_free describe the file\n"
         "system of a node's logs and names, and are null if that also holds its chunks.\n",
     .run = status_run,

@@ -198,6 +198,7 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_SET_PART_TIME] = "if that is normal for this machine, run 'shoal set NODE role=part-time'",
     [REMEDY_KEEP_ONE_WITNESS] =
         "one witness votes, and only where it completes an odd number of voters, as beside two steady nodes",
+    [REMEDY_RAISE_REPLICAS] = "run 'shoal set swarm replicas={number}'",
     [REMEDY_SET_REPLICAS] = "if you prefer that, run 'shoal set swarm replicas={number}'",
     [REMEDY_SET_WITNESS] = "if you prefer that, run 'shoal set {node} role=witness'{replicas}",
     [REMEDY_SET_STEADY] = "if you prefer that, run 'shoal set {node} role=steady'{replicas}",

@@ -119,6 +119,7 @@ enum remedy_kind {
     REMEDY_ADD_ZONES,
     REMEDY_SET_PART_TIME,
     REMEDY_KEEP_ONE_WITNESS,
+    REMEDY_RAISE_REPLICAS,
     REMEDY_SET_REPLICAS,
     REMEDY_SET_WITNESS, /* of the first of `nodes`; `number` is the new replica count, or 0 */
     REMEDY_SET_STEADY,  /* likewise */

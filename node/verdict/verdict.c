@@ -567,6 +567,7 @@ static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *o
     return count > 0;
 }
 
+/* The table keeps the rows of removed members, so a single row means that the swarm never had more. */
 static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t nodes = count_members(s, serves);
     uint32_t replicas = s->status->u.status_reply.replicas;
@@ -577,6 +578,9 @@ static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *
     }
     if (nodes >= replicas || facts_find(s->facts, FACT_UNWITNESSED, 0)) {
         return false; /* After the advised vouch, the members that are out come back. */
+    }
+    if (count_members(s, has_joined) == 1) {
+        return false;
     }
     phrase_add(out->problem, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
                nodes == 1 ? "node" : "nodes", replicas);
@@ -874,6 +878,7 @@ static const struct verdict_row {
     {.name = "moving", .state = VERDICT_DEGRADED, .describe = reason_moving, .remedy = REMEDY_AWAIT_MOVES},
     {.name = "loss", .state = VERDICT_OK, .describe = verdict_reason_loss, .remedy = REMEDY_REVIEW_LOSS},
     {.name = "yielded", .state = VERDICT_OK, .describe = verdict_reason_yielded},
+    {.name = "single", .state = VERDICT_OK, .describe = verdict_reason_single, .remedy = REMEDY_RAISE_REPLICAS},
     {.name = "slow", .state = VERDICT_OK, .describe = reason_slow, .remedy = REMEDY_CHECK_SLOW_DISK},
     {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = REMEDY_ENLARGE_NODE},
     {.name = "layout", .state = VERDICT_OK, .describe = verdict_reason_layout, .remedy = REMEDY_SET_REPLICAS},

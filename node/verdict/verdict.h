@@ -6,7 +6,7 @@
 #include "node/wire/client.h"
 
 #define VERDICT_ELECTION_MS 5000 /* a shorter time without a leader counts as an election */
-#define VERDICT_REASONS_MAX 54
+#define VERDICT_REASONS_MAX 55
 
 /* A reason with the state VERDICT_OK is only informational. */
 enum swarm_health { VERDICT_OK, VERDICT_DEGRADED, VERDICT_UNAVAILABLE };

@@ -15,6 +15,9 @@ typedef bool member_is(const struct client_member *m);
 static inline bool serves(const struct client_member *member) {
     return member->state == MEMBER_UP;
 }
+static inline bool has_joined(const struct client_member *member) {
+    return member->state != MEMBER_JOINING;
+}
 static inline bool serves_now(const struct client_member *member) {
     return member->state == MEMBER_UP && member->alive;
 }
@@ -162,6 +165,7 @@ bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out
 bool verdict_reason_metadata(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_full(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_layout(const struct swarm_seen *s, struct verdict_reason *out);
+bool verdict_reason_single(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_explain_small(const struct swarm_seen *s, struct verdict_reason *out);
 
 /* verdict_stalled.c. The first three return whether they apply, and then choose the remedy. */

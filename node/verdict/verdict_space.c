@@ -4,6 +4,8 @@
 #include "crypto/minmax.h"
 #include "node/verdict/verdict_members_internal.h"
 
+#define ADVISED_REPLICAS 3
+
 static bool has_replicas(const struct client_member *member) {
     return member->replicas > 0;
 }
@@ -112,6 +114,38 @@ bool verdict_reason_layout(const struct swarm_seen *s, struct verdict_reason *ou
         node_list_append(&out->advice.nodes, layout->node);
     }
     return quote_fact(s, FACT_LAYOUT, out);
+}
+
+/* The most copies, up to the default, for which the nodes have capacity. No node takes more than one. */
+static uint32_t count_fitting_copies(const struct swarm_seen *s) {
+    uint64_t copy_bytes = 1, usable_bytes = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        if (is_data_node(&s->members[i])) {
+            copy_bytes += s->members[i].used;
+        }
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        if (is_data_node(&s->members[i])) {
+            usable_bytes += MIN(s->members[i].capacity / 10 * 9, copy_bytes);
+        }
+    }
+    return (uint32_t)MIN(usable_bytes / copy_bytes, ADVISED_REPLICAS);
+}
+
+bool verdict_reason_single(const struct swarm_seen *s, struct verdict_reason *out) {
+    const uint32_t nodes = count_members(s, is_data_node);
+    if (s->status->u.status_reply.replicas != 1 || nodes < 2) {
+        return false;
+    }
+    phrase_add(out->problem,
+               "the swarm has %" PRIu32 " nodes, but keeps only one copy, so a lost disk takes its files with it",
+               nodes);
+    const struct fact *layout = facts_find(s->facts, FACT_LAYOUT, 0);
+    out->advice.number = layout && layout->node == 0 ? layout->value : count_fitting_copies(s);
+    if (out->advice.number < 2) {
+        out->advice.kind = REMEDY_ADD_CAPACITY;
+    }
+    return true;
 }
 
 bool verdict_explain_small(const struct swarm_seen *s, struct verdict_reason *out) {

@@ -16,15 +16,18 @@ cron_is_silent() {
 }
 
 found 1 --arcs 4 --replicas 3
-wait_for 20 "arcs with one copy of three are under-replicated" gauge_is 1 arcs_under_replicated 4
-await_verdict 1 1 'degraded: the swarm has only 1 node'
+await_verdict 1 0 'ok$'
+wait_for 60 "cron is silent about a single node" cron_is_silent
+join 2 1
+await_verdict 1 1 'degraded: the swarm has only 2 nodes'
+wait_for 20 "arcs with two copies of three are under-replicated" eval '! gauge_is 1 arcs_under_replicated 0'
 cron_mails '^degraded' || fail "cron does not report a degraded swarm"
 warns 0 '' shoal 1 sync "$work/tree" docs/a/
 warns 0 '' shoal 1 backup "$work/backup"
 ok "a new problem raises the alerts, and no warning"
 
 pass_minutes 16
-warns 1 'degraded: the swarm has only 1 node' shoal 1 backup "$work/backup"
+warns 1 'degraded: the swarm has only 2 nodes' shoal 1 backup "$work/backup"
 warns 1 degraded shoal 1 sync "$work/tree" docs/a/
 warns 1 degraded shoal 1 sync --back "$work/restored" docs/a/
 warns 1 degraded shoal 1 sync --folders docs/a/ docs/b/
@@ -43,7 +46,7 @@ wait "$mirror"
 ok "after a lasting problem, backup and sync warn once"
 
 # One of four nodes is outside the root group, and adopts the verdict of another.
-for node in 2 3 4; do
+for node in 3 4; do
     join $node 1
 done
 await_healthy 1 4

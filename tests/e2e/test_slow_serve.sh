@@ -220,7 +220,6 @@ launch_serve 2 SHOAL_JOIN_FILE=ticket SHOAL_BUCKETS=photos,music SHOAL_WEB_LISTE
 serve 3 SHOAL_JOIN="$(cat ticket)" SHOAL_BUCKETS=photos,music SHOAL_WEB_LISTEN=off
 wait_for 60 "serve 2 is ready" printed 2 '^serving:'
 [ -z "$(child 2 web)" ] || fail "a dashboard that is off runs"
-shoal 1 set swarm replicas=3 >/dev/null || fail "the number of replicas"
 has_three_replicas() { # N
     says "$1" 0 '^ok' && grep -q '^replicas  3' stdout
 }

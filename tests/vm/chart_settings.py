@@ -103,7 +103,7 @@ def stop(r: Release) -> None:
 def restore(cluster: Cluster, files: dict[str, bytes]) -> None:
     r = Release(cluster, "second")
     backup = "backup.restore=true,backup.claim=backups,backup.loginSecret=second-login"
-    r.helm(f"image.tag=new,replicas=1,env.SHOAL_REPLICAS=1,{backup}")
+    r.helm(f"image.tag=new,replicas=1,{backup}")
     r.await_pods(1)
     create_login(r)
     cluster.sh("kubectl create job restore --from=cronjob/second-restore")

@@ -213,7 +213,6 @@ int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
         begin_line(out, lines[i], commands[i]);
     }
 
-    add_word(&out->init, http_arena_printf(&out->arena, "--replicas=1")); /* a later option overrides it */
     build_table(out, args->command->options);
     out->command = *args->command;
     out->command.options = out->table;

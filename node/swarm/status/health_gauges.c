@@ -17,8 +17,17 @@ static bool counts_here(const struct roster *r, const struct arc_view *arc) {
     return false;
 }
 
+/* As in the verdict, a swarm that never had a second member is complete with one copy. */
+static uint32_t count_needed_copies(const struct roster *r) {
+    size_t joined = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        joined += members_at(r->members, i)->state != MEMBER_JOINING;
+    }
+    return joined == 1 ? 1 : table_replicas(r).count;
+}
+
 /* A sleeping part-time node is no fault for as long as the verdict excuses it. */
-static bool lacks_copies(const struct roster *r, const struct arc_view *arc, enum swarm_health state) {
+static uint32_t count_copies(const struct roster *r, const struct arc_view *arc, enum swarm_health state) {
     uint32_t copies = arc->copies;
     for (unsigned i = 0; state == VERDICT_OK && i < arc->count; i++) {
         const struct member *member = members_find(r->members, arc->nodes[i]);
@@ -26,16 +35,17 @@ static bool lacks_copies(const struct roster *r, const struct arc_view *arc, enu
             copies++;
         }
     }
-    return copies < table_replicas(r).count;
+    return copies;
 }
 
 static uint32_t count_short_arcs(struct roster *r, enum swarm_health state) {
     struct arc_view *arcs = malloc(TELEMETRY_ARCS_MAX * sizeof(*arcs));
+    const uint32_t needed = count_needed_copies(r);
     uint32_t short_arcs = 0, count = 0;
     bool more = arcs != NULL;
     for (uint32_t first = 0; more && roster_arcs(r, first, arcs, &count, &more) == 0; first += count) {
         for (uint32_t i = 0; i < count; i++) {
-            if (counts_here(r, &arcs[i]) && lacks_copies(r, &arcs[i], state)) {
+            if (counts_here(r, &arcs[i]) && count_copies(r, &arcs[i], state) < needed) {
                 short_arcs++;
             }
         }

@@ -18,6 +18,8 @@
 #define IF_LOST                                                                                              \
     ". If a machine has died, move its disks (operations.md, \"Replace a dead machine\"). Only if they are " \
     "permanently lost, stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'"
+#define ONE_COPY .replicas = 1, .copies_count = 2, .copies = {0, 64}
+#define HOLDS(gib) UP, .capacity = UINT64_C(100) << 30, .used = (uint64_t)(gib) << 30
 #define MINUTE 60000
 #define AWAY MUTE(MINUTE, CLIENT_NEVER), .role = MEMBER_PART_TIME
 
@@ -113,11 +115,31 @@ static const struct situation situations[] = {
      STATUS(ARCS(24, 0, 40), COPIES = {0, 0, 0, 64}),
      {{UP}, {UP}, {UP}},
      "ok: 40 of 64 arcs are electing their leader; wait: an election takes a few seconds at most\n"},
-    {"a swarm was founded",
+    {"a swarm was founded", STATUS(ARCS(64, 0, 0), COPIES = {0, 64, 0, 0}), {{UP}}, ""},
+    {"its second member is still joining",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 64, 0, 0}),
-     {{UP}},
+     {{UP}, {.state = MEMBER_JOINING, .alive = true}},
+     ""},
+    {"its second member has left",
+     STATUS(ARCS(64, 0, 0), COPIES = {0, 64, 0, 0}),
+     {{UP}, {.state = MEMBER_GONE}},
      "degraded: the swarm has only 1 node, but is set to keep 3 replicas; add 2 more; 'shoal invite' creates a "
      "ticket\n"},
+    {"four nodes keep one copy",
+     STATUS(ARCS(64, 0, 0), ONE_COPY),
+     {{HOLDS(10)}, {HOLDS(10)}, {HOLDS(10)}, {HOLDS(10)}},
+     "ok: the swarm has 4 nodes, but keeps only one copy, so a lost disk takes its files with it; run 'shoal set swarm "
+     "replicas=3'\n"},
+    {"two nodes keep one copy",
+     STATUS(ARCS(64, 0, 0), ONE_COPY),
+     {{HOLDS(10)}, {HOLDS(10)}},
+     "ok: the swarm has 2 nodes, but keeps only one copy, so a lost disk takes its files with it; run 'shoal set swarm "
+     "replicas=2'\n"},
+    {"they have no space for a second one",
+     STATUS(ARCS(64, 0, 0), ONE_COPY),
+     {{HOLDS(60)}, {HOLDS(60)}},
+     "ok: the swarm has 2 nodes, but keeps only one copy, so a lost disk takes its files with it; raise a capacity, "
+     "remove files or add a node\n"},
     {"two nodes of three replicas are not healthy",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 64, 0}),
      {{UP}, {UP}},
@@ -172,7 +194,9 @@ static const struct situation situations[] = {
       {UP, .clock_off = true},
       {UP, .clock_off = true},
       {UP, .clock_off = true}},
-     "degraded: nodes 1, 2, 3 and 2 others have wrong clocks; set the time there: timedatectl set-ntp true\n"},
+     "degraded: nodes 1, 2, 3 and 2 others have wrong clocks; set the time there: timedatectl set-ntp true\n"
+     "ok: the swarm has 5 nodes, but keeps only one copy, so a lost disk takes its files with it; raise a capacity, "
+     "remove files or add a node\n"},
 };
 
 TEST(every_situation_has_its_verdict) {
