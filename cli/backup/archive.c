@@ -32,8 +32,23 @@
 #define SEALED_MAX ((size_t)256 * 1024 * 1024)
 #define SAVED_SNAPSHOT_NUMBER_MAX UINT32_MAX
 
+static bool is_disk_full(int error) {
+    return error == ENOSPC || error == EDQUOT;
+}
+
+bool archive_defers_error(const struct archive *a) {
+    if (!a->full_errno || !is_disk_full(errno)) {
+        return false;
+    }
+    *a->full_errno = errno;
+    return true;
+}
+
 int archive_fail(const struct archive *a, const char *action, const char *name) {
-    bool full = errno == ENOSPC || errno == EDQUOT;
+    if (archive_defers_error(a)) {
+        return CLI_FAILED;
+    }
+    const bool full = is_disk_full(errno);
     const bool can_prune = errno == ENOSPC && a->is_prepared && a->count > 1;
     cli_error("cannot %s %s/%s: %s%s%s%s", action, a->path, name, strerror(errno),
               full ? "; the disk is full, so free some space and run the command again" : "",
@@ -292,17 +307,18 @@ static bool decode_saved_snapshot(const json_t *record, struct saved_snapshot *o
     if (record_get_digest(json_object_get(record, "bookmark"), &bookmark)) {
         memcpy(&out->bookmark, &bookmark, sizeof(out->bookmark));
     }
-    if (!record_get_number(record, "keep", &out->keep) || out->keep == 0) {
+    if (!record_get_number(record, "keep", &out->retention.keep) || out->retention.keep == 0) {
         return false;
     }
+    const bool is_chosen = json_is_true(json_object_get(record, "keep_chosen"));
+    out->retention.keeps_days = out->retention.keep == ARCHIVE_KEEP_DEFAULT && !is_chosen;
     if (!json_is_array(json_object_get(record, "catalog"))) {
         return false;
     }
     return out->format == ARCHIVE_FORMAT_LOG || record_get_number(record, "lost_versions", &out->lost_versions);
 }
 
-/* Sets errno, to EBADMSG for a corrupt snapshot. */
-static bool try_saved_snapshot(const struct archive *a, uint64_t number, struct saved_snapshot *out) {
+bool saved_snapshot_try(const struct archive *a, uint64_t number, struct saved_snapshot *out) {
     char name[NAME_SIZE];
     saved_snapshot_name(number, name);
     *out = (struct saved_snapshot){.number = number};
@@ -323,7 +339,7 @@ static bool try_saved_snapshot(const struct archive *a, uint64_t number, struct 
 int saved_snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out) {
     char name[NAME_SIZE];
     saved_snapshot_name(number, name);
-    if (!try_saved_snapshot(a, number, out)) {
+    if (!saved_snapshot_try(a, number, out)) {
         if (errno != EBADMSG) {
             return archive_fail(a, "read", name);
         }
@@ -355,16 +371,18 @@ int saved_snapshot_commit(struct archive *a, struct saved_snapshot *snapshot) {
         "{sososososososososososO}", "format", record_number(snapshot->format), "swarm",
         record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(snapshot->began_ms), "era",
         record_number(snapshot->era), "last_node", record_number(snapshot->last_node), "keep",
-        record_number(snapshot->keep), "release", json_string(SHOAL_VERSION), "lost_versions",
+        record_number(snapshot->retention.keep), "release", json_string(SHOAL_VERSION), "lost_versions",
         record_number(snapshot->lost_versions), "loss_stamp", record_number(snapshot->loss_stamp), "bookmark",
         record_hex(&snapshot->bookmark, sizeof(snapshot->bookmark)), "catalog", snapshot->catalog);
+    if (!snapshot->retention.keeps_days) {
+        CHECK(json_object_set_new(record, "keep_chosen", json_true()) == 0);
+    }
     if (snapshot->has_gaps) {
         CHECK(json_object_set_new(record, "gaps", json_true()) == 0);
         CHECK(json_object_set_new(record, "key_gaps", json_boolean(snapshot->lacks_keys)) == 0);
     }
     TRY(write_sealed(a, name, record));
     add_number(a, snapshot->number);
-    place_remember(a->path, snapshot->began_ms);
     return CLI_DONE;
 }
 
@@ -396,7 +414,7 @@ static int refuse_foreign(struct archive *a, int directory_fd, const char *name,
 static int recover_header(struct archive *a, enum archive_use use) {
     for (size_t i = a->count; i-- > 0;) {
         struct saved_snapshot snapshot;
-        if (try_saved_snapshot(a, a->numbers[i], &snapshot)) {
+        if (saved_snapshot_try(a, a->numbers[i], &snapshot)) {
             json_decref(snapshot.catalog);
             if (!a->header_corrupt) {
                 a->swarm = snapshot.swarm;
@@ -442,7 +460,7 @@ static uint64_t find_newest_ms(const struct archive *a) {
     if (a->count == 0) {
         return 0;
     }
-    if (!try_saved_snapshot(a, a->numbers[a->count - 1], &newest)) {
+    if (!saved_snapshot_try(a, a->numbers[a->count - 1], &newest)) {
         return UINT64_MAX;
     }
     json_decref(newest.catalog);
@@ -479,9 +497,11 @@ int archive_open(struct archive *a, const char *path, enum archive_use use) {
 
     TRY(archive_each(a, SAVED_SNAPSHOTS, note_saved_snapshot, NULL));
     TRY(read_header(a, use));
-    /* A new snapshot does not need the last one, which is absent whenever disks take turns. */
-    place_check(path, use == ARCHIVE_WRITE ? UINT64_MAX : find_newest_ms(a));
-    if (use != ARCHIVE_WRITE && a->count == 0) {
+    if (use == ARCHIVE_WRITE) {
+        return CLI_DONE;
+    }
+    place_check_source(path, find_newest_ms(a));
+    if (a->count == 0) {
         cli_error("%s has no complete backup; run 'shoal backup' again to finish the first one", path);
         return CLI_NOT_FOUND;
     }

@@ -44,9 +44,15 @@ struct archive {
     uint64_t *numbers;   /* of its snapshots, ascending */
     size_t count;
     atomic_uint_fast64_t written_bytes, temporary_count;
+    atomic_int *full_errno; /* if set, archive_fail stores the error of a full disk there, and does not print it */
     /* If set, there is no directory, and this supplies the blocks, as block_read does. */
     char *(*read_block)(void *ctx, const json_t *id, size_t *ret_size);
     void *ctx;
+};
+
+struct saved_retention {
+    uint64_t keep;
+    bool keeps_days; /* the user has chosen no number, so `keep` is ARCHIVE_KEEP_DEFAULT; see retention.h */
 };
 
 struct saved_snapshot {
@@ -55,7 +61,8 @@ struct saved_snapshot {
     bool has_gaps;    /* it omits corrupt metadata, and so unknown files or keys */
     bool lacks_keys;  /* some of that is in spaces, which also hold the rules of S3 */
     struct digest swarm;
-    uint64_t format, began_ms, era, keep, lost_versions;
+    struct saved_retention retention;
+    uint64_t format, began_ms, era, lost_versions;
     uint64_t last_node;  /* the highest member number; 0 if an earlier release has written it */
     uint64_t loss_stamp; /* of the losses that were pending when it began; see losses_stamp */
     struct shoal_bookmark_token bookmark;
@@ -71,6 +78,8 @@ int archive_prepare(struct archive *a, const struct digest *swarm);
 /* Takes the place of the swarm's id in the backup of one space. No release then mixes its snapshots with others, which
  * they would push out. */
 struct digest archive_id_of_space(const struct digest *swarm, const char *space);
+/* Takes errno, and returns whether a->full_errno has received it. */
+bool archive_defers_error(const struct archive *a);
 /* Prints the cause in errno for a file of the directory. */
 int archive_fail(const struct archive *a, const char *action, const char *name);
 
@@ -93,6 +102,8 @@ bool archive_read_restored(const struct archive *a, uint64_t *ret_era);
 bool archive_write_restored(const struct archive *a, uint64_t era);
 
 int saved_snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out);
+/* The same without a message, and for any swarm. Sets errno, to EBADMSG for a corrupt snapshot. */
+bool saved_snapshot_try(const struct archive *a, uint64_t number, struct saved_snapshot *out);
 /* Completes a backup, sets snapshot->number, and raises the format of a snapshot with gaps. */
 int saved_snapshot_commit(struct archive *a, struct saved_snapshot *snapshot);
 /* Durably removes each snapshot a->numbers[i] for which kept[i] is false. Only blocks_sweep and archive_close may

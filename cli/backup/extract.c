@@ -8,6 +8,7 @@
 #include "cli/backup/inodes.h"
 #include "cli/backup/partial.h"
 #include "cli/backup/saved_sse.h"
+#include "cli/local/mount_point.h"
 #include "cli/tree/copy/kind.h"
 #include "cli/tree/list/remote_index.h"
 #include "crypto/check.h"
@@ -394,6 +395,11 @@ static int extract(const struct partial_params *params, struct tree target) {
 }
 
 int partial_extract(const struct partial_params *params, const char *directory) {
+    char fault[MOUNT_POINT_TEXT_SIZE];
+    if (mount_point_refuse(directory, fault)) {
+        cli_error("%s", fault);
+        return CLI_FAILED;
+    }
     return extract(params, tree_of_directory(directory));
 }
 

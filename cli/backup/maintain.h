@@ -45,7 +45,8 @@ uint64_t maintain_report_lost(const struct saved_snapshot *snapshot, struct cata
 void maintain_drop_lost(const struct saved_snapshot *snapshot, struct catalog *catalog);
 /* prune.c: removes the snapshots that retention_decide lets go, and then the blocks that no other one uses. Fails if a
  * snapshot that stays is corrupt. */
-int maintain_prune(struct archive *archive, uint64_t keep, const struct retention_evidence *evidence);
+int maintain_prune(struct archive *archive, struct saved_retention retention, const struct retention_evidence *evidence,
+                   bool is_disk_full);
 
 /* A snapshot's number, time and totals: as a line without its end, or as members of a JSON object. */
 void maintain_print_saved_snapshot(const struct saved_snapshot *snapshot, const struct catalog_totals *totals);

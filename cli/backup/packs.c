@@ -433,7 +433,12 @@ static int remove_unused(struct archive *a, struct pack_usage *usage, struct pac
 static int rewrite_sparse(struct archive *a, struct pack_usage *usage, const struct pack_list *sparse) {
     for (size_t i = 0; i < sparse->count; i++) {
         list_add(&a->packs->replaced, sparse->numbers[i]);
-        TRY(each_block(a, sparse->numbers[i], copy_block, usage));
+        const int rc = each_block(a, sparse->numbers[i], copy_block, usage);
+        if (rc != CLI_DONE) {
+            a->packs->replaced.count--;
+            (void)remove_replaced(a); /* On a full disk, the packs that are copied make space for the next attempt. */
+            return rc;
+        }
         if (a->packs->replaced.count == REPLACED_MAX || i + 1 == sparse->count) {
             TRY(remove_replaced(a));
         }

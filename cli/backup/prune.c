@@ -81,9 +81,9 @@ static void count_shared(void *ctx, const char *name, const struct saved_version
     }
 }
 
-static void trust_shared_blocks(struct pruner *p, uint64_t keep) {
-    for (size_t i = 0; i + keep < p->archive->count; i++) {
-        if (load(p, i, false)) {
+static void trust_shared_blocks(struct pruner *p, const struct retention_input *input) {
+    for (size_t i = 0; i < input->count; i++) {
+        if (retention_may_remove(input, i) && load(p, i, false)) {
             catalog_each_version(&p->catalog, count_shared, &p->verifier);
             p->verifier.trusted_shares++;
         }
@@ -91,6 +91,22 @@ static void trust_shared_blocks(struct pruner *p, uint64_t keep) {
 }
 
 /* ---- the input of the decision ---- */
+
+/* The caller frees the result. */
+static struct retention_date *read_dates(const struct archive *archive) {
+    struct retention_date *dates = calloc(archive->count, sizeof(*dates));
+    CHECK(dates);
+    for (size_t i = 0; i < archive->count; i++) {
+        struct saved_snapshot snapshot;
+        if (saved_snapshot_try(archive, archive->numbers[i], &snapshot)) {
+            dates[i] = (struct retention_date){.began_ms = snapshot.began_ms, .has_gaps = snapshot.has_gaps};
+            json_decref(snapshot.catalog);
+        } else {
+            dates[i].is_unknown = true;
+        }
+    }
+    return dates;
+}
 
 static void pass_version(void *ctx, const char *name, const struct saved_version *saved, bool is_current) {
     struct pruner *p = ctx;
@@ -167,10 +183,14 @@ static int carry_out(struct pruner *p, const struct retention_verdict *verdicts,
     return rc;
 }
 
-int maintain_prune(struct archive *archive, uint64_t keep, const struct retention_evidence *evidence) {
+int maintain_prune(struct archive *archive, struct saved_retention retention, const struct retention_evidence *evidence,
+                   bool is_disk_full) {
     struct pruner p = {.archive = archive};
+    struct retention_date *dates = retention.keeps_days ? read_dates(archive) : NULL;
     const struct retention_input input = {.count = archive->count,
-                                          .keep = keep,
+                                          .keep = retention.keep,
+                                          .dates = dates,
+                                          .is_disk_full = is_disk_full,
                                           .evidence = *evidence,
                                           .read = read_versions,
                                           .is_intact = verify_version,
@@ -180,7 +200,7 @@ int maintain_prune(struct archive *archive, uint64_t keep, const struct retentio
     verifier_init(&p.verifier, archive);
     p.verifier.catalog = &p.catalog;
     if (!retention_is_in_doubt(evidence)) {
-        trust_shared_blocks(&p, keep);
+        trust_shared_blocks(&p, &input);
     }
     const bool may_sweep = retention_decide(&input, verdicts);
     unload(&p);
@@ -189,5 +209,6 @@ int maintain_prune(struct archive *archive, uint64_t keep, const struct retentio
     const int rc = carry_out(&p, verdicts, may_sweep);
     verifier_release(&p.verifier);
     free(verdicts);
+    free(dates);
     return rc;
 }

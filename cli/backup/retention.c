@@ -5,7 +5,12 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
+
+#define DAY_MS INT64_C(86400000)
+#define DAILY_MS (30 * DAY_MS)
+#define CLOCK_JUMP_MS (183 * DAY_MS)
 
 /* A content or a name that some snapshot has lost. No others are tracked, so memory follows the losses. */
 struct retention_loss {
@@ -19,6 +24,7 @@ struct retention_pass {
     struct buf losses; /* of struct retention_loss */
     size_t sorted;     /* so many of them, which are also distinct */
     bool has_wanted;
+    bool may_remove; /* some snapshot */
     /* Of the snapshot that is being read: */
     bool is_recent, is_corrupt, has_last_copy;
 };
@@ -78,6 +84,61 @@ static bool is_missed(const struct retention_pass *r, const struct digest *diges
     return loss && loss->is_wanted && !loss->is_held;
 }
 
+/* ---- days ---- */
+
+static bool is_first_of_day(const struct retention_date *dates, size_t index) {
+    if (dates[index].is_unknown) {
+        return true;
+    }
+    for (size_t i = index; i-- > 0;) {
+        if (!dates[i].is_unknown && !dates[i].has_gaps) {
+            return dates[i].began_ms / DAY_MS != dates[index].began_ms / DAY_MS;
+        }
+    }
+    return true;
+}
+
+static uint64_t distance_ms(uint64_t a_ms, uint64_t b_ms) {
+    return MAX(a_ms, b_ms) - MIN(a_ms, b_ms);
+}
+
+/* It is negative if the clock was set back, so a wrong time and its correction cancel out. */
+static int64_t interval_ms(uint64_t from_ms, uint64_t to_ms, bool is_recent) {
+    if (distance_ms(from_ms, to_ms) > CLOCK_JUMP_MS) {
+        return 0;
+    }
+    int64_t counted_ms = (int64_t)distance_ms(from_ms, to_ms);
+    if (is_recent) {
+        counted_ms = MIN(counted_ms, DAY_MS);
+    }
+    return to_ms >= from_ms ? counted_ms : -counted_ms;
+}
+
+/* An unreadable snapshot has the time of the next one. */
+static bool is_young(const struct retention_input *input, size_t index) {
+    const struct retention_date *dates = input->dates;
+    while (index + 1 < input->count && dates[index].is_unknown) {
+        index++;
+    }
+    int64_t sum_ms = 0;
+    size_t from = index;
+    for (size_t to = index + 1; to < input->count; to++) {
+        if (!dates[to].is_unknown) {
+            sum_ms += interval_ms(dates[from].began_ms, dates[to].began_ms, from + input->keep >= input->count);
+            from = to;
+        }
+    }
+    return sum_ms < DAILY_MS || distance_ms(dates[index].began_ms, dates[from].began_ms) < DAILY_MS;
+}
+
+static bool is_daily(const struct retention_input *input, size_t index) {
+    return input->dates && is_first_of_day(input->dates, index) && is_young(input, index);
+}
+
+bool retention_may_remove(const struct retention_input *input, size_t index) {
+    return index + input->keep < input->count && (input->is_disk_full || !is_daily(input, index));
+}
+
 /* ---- versions ---- */
 
 static struct digest name_of(const struct retention_version *version) {
@@ -90,9 +151,8 @@ static bool has_content(const struct retention_version *version) {
     return !version->is_lost && !version->is_marker;
 }
 
-static bool is_intact(const struct retention_input *input, const struct retention_version *version) {
-    const bool may_remove = input->count > input->keep;
-    return !may_remove || !input->is_intact || input->is_intact(input->ctx, version);
+static bool is_intact(const struct retention_pass *r, const struct retention_version *version) {
+    return !r->may_remove || !r->input->is_intact || r->input->is_intact(r->input->ctx, version);
 }
 
 static bool note_loss(void *arg, const struct retention_version *version) {
@@ -113,14 +173,14 @@ static bool find_last_copy(void *arg, const struct retention_version *version) {
     if (!is_missed(r, &name) && !is_missed(r, &version->content)) {
         return false;
     }
-    r->has_last_copy = is_intact(r->input, version);
+    r->has_last_copy = is_intact(r, version);
     return r->has_last_copy;
 }
 
 static bool check_kept(void *arg, const struct retention_version *version) {
     struct retention_pass *r = arg;
     const struct digest name = name_of(version);
-    if (!is_intact(r->input, version)) {
+    if (!is_intact(r, version)) {
         r->is_corrupt = true;
     } else if (has_content(version)) {
         mark_held(r, &version->content);
@@ -183,6 +243,43 @@ static bool judge(struct retention_pass *r, size_t index, struct retention_verdi
     return !r->is_corrupt && !snapshot.has_gaps;
 }
 
+static bool ignore_version(void *arg, const struct retention_version *version) {
+    (void)arg;
+    (void)version;
+    return false;
+}
+
+/* No snapshot goes for its sake, so it needs no verification. Returns whether it is readable. */
+static bool keep_daily(const struct retention_input *input, size_t index, struct retention_verdict *out) {
+    if (!input->read(input->ctx, index, RETENTION_CHECK_KEPT, ignore_version, NULL, &(struct retention_snapshot){0})) {
+        *out = (struct retention_verdict){.reason = RETENTION_UNREADABLE, .is_corrupt = true};
+        return false;
+    }
+    out->reason = RETENTION_DAILY;
+    return true;
+}
+
+/* Applies rules 5 and 7 to the snapshots that the others let go. Takes and returns the result of retention_decide. */
+static bool judge_days(const struct retention_input *input, bool may_sweep, struct retention_verdict *verdicts) {
+    size_t oldest = 0;
+    bool must_yield = input->is_disk_full;
+    while (oldest < input->count && verdicts[oldest].reason != RETENTION_EXPIRED) {
+        oldest++;
+    }
+    for (size_t i = input->count; i-- > oldest;) {
+        if (verdicts[i].reason != RETENTION_EXPIRED) {
+            continue;
+        }
+        const bool yields = i == oldest && must_yield && may_sweep;
+        if (yields || !is_daily(input, i)) {
+            must_yield = false;
+        } else {
+            may_sweep &= keep_daily(input, i, &verdicts[i]);
+        }
+    }
+    return may_sweep;
+}
+
 bool retention_is_in_doubt(const struct retention_evidence *evidence) {
     return evidence->is_loss_unknown || evidence->is_rolled_back || evidence->has_gaps || evidence->lacks_bucket;
 }
@@ -199,6 +296,9 @@ bool retention_decide(const struct retention_input *input, struct retention_verd
         return false;
     }
 
+    for (size_t i = 0; i < input->count && !r.may_remove; i++) {
+        r.may_remove = retention_may_remove(input, i);
+    }
     buf_init(&r.losses, SIZE_MAX);
     for (size_t i = 0; input->count > input->keep && i < input->count; i++) {
         (void)read_snapshot(&r, i, RETENTION_FIND_LOSSES, &(struct retention_snapshot){0});
@@ -212,5 +312,5 @@ bool retention_decide(const struct retention_input *input, struct retention_verd
         may_sweep &= out[i].reason != RETENTION_UNREADABLE; /* Its blocks are unknown. */
     }
     buf_release(&r.losses);
-    return may_sweep;
+    return judge_days(input, may_sweep, out);
 }

@@ -19,7 +19,8 @@
 
 struct run_page {
     char *first;          /* its lowest key */
-    const json_t *blocks; /* NULL: it is in the temporary file */
+    const json_t *blocks; /* NULL: it is temporary */
+    char *frame;          /* of a temporary page that is not in the file */
     uint64_t offset;
     size_t size;
 };
@@ -50,6 +51,7 @@ static void add_page(struct sorted_run *r, struct run_page page, const char *fir
 void run_release(struct sorted_run *r) {
     for (size_t i = 0; i < r->count; i++) {
         free(r->pages[i].first);
+        free(r->pages[i].frame);
     }
     free(r->pages);
     free(r->last);
@@ -70,13 +72,21 @@ static void write_temporary(struct run_writer *w, const char *frame, size_t size
         files->temporary_fd = archive_open_temporary(files->archive);
         files->has_temporary = true;
     }
-    if (files->temporary_fd < 0 || !sys_write_all(files->temporary_fd, frame, size)) {
+    struct run_page page = {.offset = files->temporary_bytes, .size = size};
+    if (!files->is_full && files->temporary_fd >= 0 && sys_write_all(files->temporary_fd, frame, size)) {
+        files->temporary_bytes += size;
+    } else if (files->is_full || archive_defers_error(files->archive)) {
+        /* The backup fails at its next block, and then frees space. */
+        files->is_full = true;
+        page.frame = malloc(size);
+        CHECK(page.frame);
+        memcpy(page.frame, frame, size);
+    } else {
         (void)archive_fail_temporary(files->archive);
         exit_with_error("sort", "run the command again when that is resolved");
     }
     const char *text = (const char *)w->text.bytes;
-    add_page(w->run, (struct run_page){.offset = files->temporary_bytes, .size = size}, text, text + w->last_line);
-    files->temporary_bytes += size;
+    add_page(w->run, page, text, text + w->last_line);
 }
 
 static void write_blocks(struct run_writer *w, const char *frame, size_t size) {
@@ -140,6 +150,10 @@ void run_reader_release(struct run_reader *reader) {
 
 static bool read_frame(const struct run_files *files, const struct run_page *page, struct buf *out,
                        char fault[BLOCK_FAULT_SIZE]) {
+    if (page->frame) {
+        buf_append(out, page->frame, page->size);
+        return out->error == 0;
+    }
     if (!page->blocks) {
         uint8_t *bytes = buf_extend(out, page->size);
         CHECK(bytes);

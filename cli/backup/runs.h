@@ -16,6 +16,7 @@ struct catalog_entry {
 struct run_files {
     const struct archive *archive;
     bool has_temporary;
+    bool is_full; /* its disk, so further pages stay in memory */
     int temporary_fd;
     uint64_t temporary_bytes;
 };

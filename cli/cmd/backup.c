@@ -1,4 +1,5 @@
 /* shoal backup: writes a snapshot of a running swarm into a local directory. */
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
@@ -23,18 +24,24 @@
 #include "cli/tree/disk/node_guard.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/disk.h"
 #include "node/system/system.h"
 
 /* A run that fills the disk frees its temporary files when it ends, so a full disk has up to this much free space. */
 #define FULL_DISK_BYTES (UINT64_C(16) << 20)
 #define FULL_DISK_PERCENT 1
 
+static const struct saved_retention automatic_retention = {.keep = ARCHIVE_KEEP_DEFAULT, .keeps_days = true};
+
 struct backup_run {
     bool json, full;
     const char *space; /* NULL: the whole swarm */
     struct shoal *shoal;
     struct archive archive;
-    struct saved_snapshot snapshot; /* the new one; `keep` is 0 until it is known */
+    struct digest swarm;
+    struct saved_retention retention; /* `keep` is 0 until it is known */
+    atomic_int full_errno;            /* see struct archive */
+    struct saved_snapshot snapshot;   /* the new one */
     struct catalog previous, catalog, rules;
     bool previous_has_gaps;
     json_t *gaps; /* see save_params */
@@ -62,13 +69,13 @@ static int check_not_restoring(struct shoal *shoal) {
 
 /* Builds on the newest snapshot that is readable, and inherits its retention. */
 static void load_previous(struct backup_run *b) {
-    struct saved_snapshot *snapshot = &b->snapshot, previous;
+    struct saved_snapshot previous;
     for (size_t i = b->archive.count; i-- > 0;) {
         if (saved_snapshot_read(&b->archive, b->archive.numbers[i], &previous) == CLI_DONE) {
-            if (snapshot->keep == 0) {
-                snapshot->keep = previous.keep;
+            if (b->retention.keep == 0) {
+                b->retention = previous.retention;
             }
-            snapshot->bookmark = previous.bookmark;
+            b->snapshot.bookmark = previous.bookmark;
             b->previous_number = b->archive.numbers[i];
             b->previous_has_gaps = previous.has_gaps;
             (void)catalog_load(&b->archive, &previous, &b->previous);
@@ -76,9 +83,10 @@ static void load_previous(struct backup_run *b) {
             break;
         }
     }
-    if (snapshot->keep == 0) {
-        snapshot->keep = ARCHIVE_KEEP_DEFAULT;
+    if (b->retention.keep == 0) {
+        b->retention = automatic_retention;
     }
+    b->snapshot.retention = b->retention;
 }
 
 static int fill_with_keys(struct backup_run *b, const struct save_params *params) {
@@ -155,77 +163,182 @@ static bool has_filled_disk(const struct archive *archive) {
     return free_bytes < MAX(FULL_DISK_BYTES, size_bytes / 100 * FULL_DISK_PERCENT);
 }
 
-/* Whether --keep is lowered after a run has filled the disk, and the last complete run would have applied it. */
-static bool may_prune_early(const struct backup_run *b, struct retention_evidence *out) {
-    struct saved_snapshot last;
-    if (b->snapshot.keep == 0 || b->snapshot.keep >= b->archive.count || !has_filled_disk(&b->archive)) {
-        return false;
+static uint64_t read_free_bytes(const struct archive *archive) {
+    struct statvfs fs;
+    if (fstatvfs(archive->fd, &fs) != 0 || fs.f_blocks == 0) {
+        return UINT64_MAX;
     }
-    if (saved_snapshot_read(&b->archive, b->archive.numbers[b->archive.count - 1], &last) != CLI_DONE) {
-        return false;
-    }
-    json_decref(last.catalog);
-    *out = (struct retention_evidence){.loss_stamp = b->snapshot.loss_stamp,
-                                       .is_loss_unknown = b->evidence.is_loss_unknown,
-                                       .has_gaps = last.has_gaps,
-                                       .lacks_bucket = last.loss_stamp == LOSSES_UNRECORDED};
-    if (b->snapshot.keep >= last.keep || retention_is_in_doubt(out)) {
-        return false;
-    }
-    return losses_bookmark(b->shoal, NULL, SHOAL_BOOKMARK_CHECK, &last.bookmark, &out->is_rolled_back) == CLI_DONE &&
-           !retention_is_in_doubt(out);
+    return (uint64_t)fs.f_bavail * fs.f_frsize;
 }
 
-/* A full disk cannot take the snapshot after which the old ones would go. */
-static int free_disk_space(struct backup_run *b, const struct digest *swarm,
-                           const struct retention_evidence *evidence) {
+/* Whether the last complete run, with today's record of loss, would have let snapshots go. */
+static bool may_prune_early(const struct backup_run *b, struct saved_snapshot *ret_last,
+                            struct retention_evidence *out) {
+    if (b->retention.keep >= b->archive.count || retention_is_in_doubt(&b->evidence)) {
+        return false;
+    }
+    if (saved_snapshot_read(&b->archive, b->archive.numbers[b->archive.count - 1], ret_last) != CLI_DONE) {
+        return false;
+    }
+    json_decref(ret_last->catalog);
+    uint64_t stamp;
+    if (losses_stamp(b->shoal, NULL, &stamp) != CLI_DONE) {
+        return false;
+    }
+    *out = (struct retention_evidence){
+        .loss_stamp = stamp, .has_gaps = ret_last->has_gaps, .lacks_bucket = ret_last->loss_stamp == LOSSES_UNRECORDED};
+    if (retention_is_in_doubt(out)) {
+        return false;
+    }
+    const int rc = losses_bookmark(b->shoal, NULL, SHOAL_BOOKMARK_CHECK, &ret_last->bookmark, &out->is_rolled_back);
+    return rc == CLI_DONE && !out->is_rolled_back;
+}
+
+static int reopen_archive(struct backup_run *b) {
     const char *path = b->archive.path;
-    const size_t count = b->archive.count;
-    (void)maintain_prune(&b->archive, b->snapshot.keep, evidence); /* The new snapshot may fit even so. */
     blocks_close(&b->archive);
     TRY(blocks_open(&b->archive, path, ARCHIVE_WRITE));
-    cli_note("the disk is full, so --keep has first deleted %zu of the %zu snapshots in %s", count - b->archive.count,
-             count, path);
-    return archive_prepare(&b->archive, swarm);
+    return archive_prepare(&b->archive, &b->swarm);
 }
 
-static int take_saved_snapshot(struct backup_run *b, const struct cli_args *args) {
-    struct retention_evidence early;
-    struct digest swarm;
+/* A full disk cannot take the snapshot after which a lower --keep would remove the old ones. */
+static int apply_lower_keep(struct backup_run *b) {
+    struct retention_evidence evidence;
+    struct saved_snapshot last;
+    const size_t count = b->archive.count;
+    if (b->retention.keep == 0 || !has_filled_disk(&b->archive) || !may_prune_early(b, &last, &evidence)) {
+        return CLI_DONE;
+    }
+    const bool gives_up_days = last.retention.keeps_days && !b->retention.keeps_days;
+    if (b->retention.keep >= last.retention.keep && !gives_up_days) {
+        return CLI_DONE;
+    }
+    (void)maintain_prune(&b->archive, b->retention, &evidence, false); /* The new snapshot may fit even so. */
+    TRY(reopen_archive(b));
+    cli_note("the disk is full, so --keep has first deleted %zu of the %zu snapshots in %s", count - b->archive.count,
+             count, b->archive.path);
+    return CLI_DONE;
+}
+
+/* Daily snapshots yield to a full disk, so its error is final only when they are gone. */
+static void defer_full_disk(struct backup_run *b) {
+    b->full_errno = 0;
+    if (b->retention.keeps_days && b->archive.count > b->retention.keep) {
+        b->archive.full_errno = &b->full_errno;
+    }
+}
+
+static int report_full_disk(struct backup_run *b) {
+    b->archive.full_errno = NULL;
+    errno = b->full_errno;
+    return archive_fail(&b->archive, "write to", "");
+}
+
+/* Removes up to `most` daily snapshots, the oldest first, until more than `wanted_bytes` are free. Fails if it removes
+ * none. A pack that cannot be rewritten meanwhile only postpones some of the gain. */
+static int give_up_days(struct backup_run *b, const struct retention_evidence *evidence, size_t most,
+                        uint64_t wanted_bytes) {
+    const size_t count = b->archive.count;
+    for (size_t i = 0; i < most; i++) {
+        const size_t left = b->archive.count;
+        b->archive.full_errno = &b->full_errno;
+        (void)maintain_prune(&b->archive, b->retention, evidence, true);
+        TRY(reopen_archive(b));
+        (void)sys_sync_file_system(b->archive.fd); /* btrfs and ZFS free the space only then */
+        if (b->archive.count == left || read_free_bytes(&b->archive) > wanted_bytes) {
+            break;
+        }
+    }
+    if (b->archive.count == count) {
+        return report_full_disk(b);
+    }
+    cli_note("the disk is full, so the backup has deleted the oldest %zu of the %zu snapshots in %s",
+             count - b->archive.count, count, b->archive.path);
+    return CLI_DONE;
+}
+
+/* The removal also frees the blocks of the failed attempt, which are then downloaded again. So each failure may remove
+ * more snapshots than the last, if those gain less than an eighth of that download. */
+static int make_space_for_retry(struct backup_run *b, size_t failures) {
+    struct retention_evidence evidence;
+    const uint64_t written_bytes = b->archive.written_bytes;
+    if (json_object_size(b->gaps) > 0 || !may_prune_early(b, &(struct saved_snapshot){0}, &evidence)) {
+        return report_full_disk(b);
+    }
+    return give_up_days(b, &evidence, failures, written_bytes + written_bytes / 8);
+}
+
+static int prepare_archive(struct backup_run *b) {
     b->snapshot.began_ms = sys_wall_ms();
-    TRY(era_save(b->shoal, &b->snapshot, &swarm)); /* first, because its refusal names the access that a backup needs */
+    /* This is first, because its refusal names the access that a backup needs. */
+    TRY(era_save(b->shoal, &b->snapshot, &b->swarm));
     TRY(check_not_restoring(b->shoal));
     b->evidence.is_loss_unknown = losses_stamp(b->shoal, NULL, &b->snapshot.loss_stamp) != CLI_DONE;
     if (b->space) {
         TRY(fill_with_space(b)); /* first, so that a mistyped name does not claim the directory */
-        swarm = archive_id_of_space(&swarm, b->space);
+        b->swarm = archive_id_of_space(&b->swarm, b->space);
     }
-    TRY(archive_prepare(&b->archive, &swarm));
-    if (may_prune_early(b, &early)) {
-        TRY(free_disk_space(b, &swarm, &early));
-    }
+    return archive_prepare(&b->archive, &b->swarm);
+}
+
+static int fill_and_commit(struct backup_run *b, const struct cli_args *args) {
     load_previous(b);
-    int rc = CLI_DONE;
+    defer_full_disk(b);
     if (!b->space) {
-        rc = fill_with_swarm(b, args);
+        TRY(fill_with_swarm(b, args));
     }
-    if (rc == CLI_DONE) {
-        b->evidence.is_loss_unknown |= check_for_loss(b) != CLI_DONE;
-    }
+    b->evidence.is_loss_unknown |= check_for_loss(b) != CLI_DONE;
     if (b->full) {
         catalog_clear(&b->previous); /* the catalogue is written anew */
     }
-    if (rc == CLI_DONE) {
-        rc = commit_catalog(b);
+    return commit_catalog(b);
+}
+
+/* The catalogue of a single space is complete before the first write, so it stays. */
+static void forget_attempt(struct backup_run *b) {
+    catalog_clear(&b->previous);
+    json_decref(b->snapshot.catalog);
+    b->snapshot.catalog = NULL;
+    if (!b->space) {
+        catalog_clear(&b->catalog);
+        catalog_clear(&b->rules);
+        b->leased_keys = 0;
+    }
+}
+
+static int take_saved_snapshot(struct backup_run *b, const struct cli_args *args) {
+    TRY(prepare_archive(b));
+    TRY(apply_lower_keep(b));
+    int rc = fill_and_commit(b, args);
+    for (size_t failures = 1; rc != CLI_DONE && b->full_errno != 0; failures++) {
+        forget_attempt(b);
+        if (make_space_for_retry(b, failures) != CLI_DONE) {
+            break;
+        }
+        rc = fill_and_commit(b, args);
     }
     if (rc != CLI_DONE) {
         cli_error("the backup is unfinished, and the kept snapshots are unchanged; run the command again to resume it");
         return rc;
     }
+    place_remember(b->archive.path, args->dir, b->snapshot.began_ms);
     (void)unlinkat(b->archive.fd, ARCHIVE_PROGRESS, 0);
-    (void)unlinkat(b->archive.fd, ARCHIVE_RESTORED,
-                   0); /* This swarm lives on, so a restored one has not replaced it. */
+    /* This swarm lives on, so a restored one has not replaced it. */
+    (void)unlinkat(b->archive.fd, ARCHIVE_RESTORED, 0);
     return CLI_DONE;
+}
+
+/* The removal of blocks rewrites packs, which needs space too. */
+static int prune(struct backup_run *b) {
+    for (;;) {
+        defer_full_disk(b);
+        const int rc = maintain_prune(&b->archive, b->retention, &b->evidence, false);
+        if (b->full_errno == 0) {
+            return rc;
+        }
+        TRY(reopen_archive(b));
+        TRY(give_up_days(b, &b->evidence, 1, 0));
+    }
 }
 
 static int print_result(const struct backup_run *b) {
@@ -266,7 +379,9 @@ static bool is_in_node(const struct cli_args *args, const char *path) {
 
 static int write_archive(struct backup_run *b, const struct cli_args *args, const char *path) {
     TRY(blocks_open(&b->archive, path, ARCHIVE_WRITE));
-    place_check_container(path, b->archive.is_new);
+    if (b->archive.is_new) {
+        place_note_first_backup(path);
+    }
     TRY(take_saved_snapshot(b, args));
     return print_result(b);
 }
@@ -299,6 +414,7 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
         cli_error("backup: %s belongs to the data directory of a node; choose a directory on another disk", path);
         return CLI_FAILED;
     }
+    TRY(place_check_target(path, args->dir));
 
     int rc = cli_connect(args, NULL, -1, &b->shoal);
     if (rc != CLI_DONE) {
@@ -331,7 +447,7 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
     catalog_clear(&b->catalog);
     if (rc == CLI_DONE) {
         report_doubt(b);
-        const int pruned = maintain_prune(&b->archive, b->snapshot.keep, &b->evidence);
+        const int pruned = prune(b);
         if (pruned != CLI_DONE || is_incomplete || retention_is_in_doubt(&b->evidence)) {
             rc = CLI_DEGRADED;
         }
@@ -351,7 +467,7 @@ static int backup_run(struct cli_args *args) {
     }
     local_convert_operand(args, 0);
     const bool verify = cli_given(args, "verify");
-    if (verify && (b.full || b.snapshot.keep > 0)) {
+    if (verify && (b.full || b.retention.keep > 0)) {
         return cli_refuse(args, "backup: --verify changes nothing, so it takes neither --full nor --keep");
     }
     if (verify && b.space) {
@@ -366,10 +482,22 @@ static int backup_run(struct cli_args *args) {
     return back_up(&b, args);
 }
 
+static int read_keep(const struct cli_value *value) {
+    struct backup_run *b = value->state;
+    if (strcmp(value->text, "auto") == 0) {
+        b->retention = automatic_retention;
+        return CLI_END;
+    }
+    b->retention.keeps_days = false;
+    return cli_read_count(value);
+}
+
 static const struct cli_option options[] = {
-    {"keep", 0, "N", "Keep the newest N intact snapshots, also in later runs. The default is 7.",
-     CLI_COUNT(struct backup_run, snapshot.keep, 1, ARCHIVE_KEEP_MAX),
-     .refusal = "backup: --keep needs a number from 1 to {most}"},
+    {"keep", 0, "N",
+     "Keep only the newest N intact snapshots, also in later runs. The default, 'auto', keeps the newest 7, and the "
+     "first of each day for 30 days while the disk has space.",
+     CLI_INTEGER(read_keep, struct backup_run, retention.keep, 1, ARCHIVE_KEEP_MAX),
+     .refusal = "backup: --keep needs 'auto' or a number from 1 to {most}"},
     {"space", 0, "NAME", "Save only this space. It needs a BACKUP directory of its own.",
      CLI_TEXT(struct backup_run, space)},
     {"full", 0, NULL, "Read all files again, and repair corrupt blocks in BACKUP.", CLI_FLAG(struct backup_run, full)},
@@ -387,7 +515,8 @@ const struct cli_command command_backup = {
     .description = "Adds a snapshot of the running swarm to the directory BACKUP: files with their old versions and\n"
                    "metadata, bucket settings, spaces and fences. Keys with a lease are left out. Only new content is\n"
                    "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n"
-                   "A bucket with layout=fs is saved as it was at one moment.\n\n"
+                   "A bucket with layout=fs is saved as it was at one moment. The command fails if the disk of BACKUP\n"
+                   "is not mounted.\n\n"
                    "If the swarm has lost the data of a file, the snapshot has all other files, and the command names\n"
                    "the lost versions. An old snapshot that has the last good copy of such a file is not removed.\n"
                    "After a rescue or a rollback, all earlier snapshots stay until 'shoal lost --accept'.\n\n"
@@ -396,7 +525,7 @@ const struct cli_command command_backup = {
                    "and otherwise 7 for lost versions.\n"
                    "See also 'shoal restore'.\n\n"
                    "Examples:\n\n"
-                   "    shoal backup --keep 30 swarm-backup\n"
+                   "    shoal backup swarm-backup\n"
                    "    shoal backup --verify swarm-backup\n",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = backup_run,

@@ -71,6 +71,10 @@ static int dir_failed(const struct init *init, int error) {
 static int open_dir(struct init *init) {
     struct parts seen;
     char why[INIT_WHY_MAX], fault[MOUNT_POINT_TEXT_SIZE];
+    if (!datadir_is_node(init->args->dir) && mount_point_refuse_node(init->args->dir, fault)) {
+        cli_error("%s", fault);
+        return ERR_REFUSED;
+    }
     if (!datadir_is_node(init->args->dir) && disk_needs_refuse_node(init->args->dir, why, sizeof(why))) {
         cli_error("%s", why);
         return ERR_REFUSED;
@@ -78,9 +82,6 @@ static int open_dir(struct init *init) {
     int rc = datadir_open(&init->dir, init->args->dir, true);
     if (rc != 0) {
         return dir_failed(init, rc);
-    }
-    if (mount_point_lacks_disk(init->dir.path, fault)) {
-        cli_warning("%s; that disk may hold a node of another swarm", fault);
     }
 
     datadir_find_parts(&init->dir, &seen);

@@ -381,15 +381,16 @@ static bool may_start_empty(const struct node_options *o) {
     return o->joining || o->enrol.peer_count > 0;
 }
 
-/* An empty node with a list of peers would replace its member for good, although the member's disk may be intact. */
-static int host_check_mounted(const char *path) {
+/* A new node would fill the wrong disk. With a list of peers, it would also replace its member for good, although the
+ * member's disk may be intact. */
+static int host_check_mounted(const struct host *h, const char *path) {
     char fault[MOUNT_POINT_TEXT_SIZE];
-    if (access(path, F_OK) != 0) {
+    if (h->options.enrol.peer_count > 0 && access(path, F_OK) != 0) {
         cli_error("%s: %s; mount its disk, or create the directory if this node is new", path, strerror(errno));
         return ERR_NOT_FOUND;
     }
-    if (!datadir_is_node(path) && mount_point_lacks_disk(path, fault)) {
-        cli_error("%s; mount it, or delete its line there if the disk is lost", fault);
+    if (!datadir_is_node(path) && mount_point_refuse_node(path, fault)) {
+        cli_error("%s", fault);
         return ERR_NOT_FOUND;
     }
     return 0;
@@ -402,8 +403,8 @@ static int host_open_dir(struct host *h, const char *path) {
         cli_error("%s: the path is too long for a Unix socket: choose a shorter directory with -d", path);
         return ERR_INVALID;
     }
-    if (h->options.enrol.peer_count > 0) {
-        TRY(host_check_mounted(path));
+    if (aim == PARTS_JOIN) {
+        TRY(host_check_mounted(h, path));
     }
     if (sys_preview_name() || (aim == PARTS_JOIN && !datadir_is_node(path))) {
         TRY(host_check_file_systems(path));

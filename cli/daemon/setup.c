@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/local/mount_point.h"
 #include "cli/term/options.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/disk_needs.h"
@@ -538,6 +539,15 @@ static bool check_disk(struct setup *s) {
     return true;
 }
 
+static bool has_its_disk(const char *dir) {
+    char fault[MOUNT_POINT_TEXT_SIZE];
+    if (!datadir_is_node(dir) && mount_point_refuse_node(dir, fault)) {
+        cli_error("%s", fault);
+        return false;
+    }
+    return true;
+}
+
 static bool suits_node(const char *dir) {
     char why[DATADIR_ERROR_MAX];
     if (!datadir_is_node(dir) && disk_needs_refuse_node(dir, why, sizeof(why))) {
@@ -557,6 +567,9 @@ static bool plan(struct setup *s) {
         return false;
     }
     if (!choose_dir(s)) {
+        return false;
+    }
+    if (!s->disk && !has_its_disk(s->dir)) {
         return false;
     }
     if (!suits_node(s->dir)) {

@@ -37,7 +37,7 @@ COPY --from=build /src/build/release/*.deb /src/build/release/*.tar.gz /
 FROM scratch
 LABEL org.opencontainers.image.title=Shoal org.opencontainers.image.licenses=MIT
 COPY --from=build /image /
-ENV PATH=/usr/bin:/bin SHOAL_DATA=/data \
+ENV PATH=/usr/bin:/bin container=oci SHOAL_DATA=/data \
     SHOAL_S3_LISTEN=[::]:3900 SHOAL_WEB_LISTEN=[::]:3901 SHOAL_PROBE_LISTEN=[::]:3903
 USER 10001:10001
 VOLUME /data

@@ -16,6 +16,7 @@
 
 #include "cli/local/system_node.h"
 #include "cli/proc/notify.h"
+#include "cli/local/mount_point.h"
 #include "cli/term/command.h"
 #include "node/base/time_units.h"
 #include "node/datadir/held_socket.h"
@@ -261,10 +262,14 @@ static int report_result(const char *result, const char *dir, const char *path, 
 }
 
 int deleted_files_request(const char *dir, const char *path) {
-    char result[HELD_ERROR_SIZE] = "";
+    char result[HELD_ERROR_SIZE] = "", fault[MOUNT_POINT_TEXT_SIZE];
     struct sys_peer node;
     struct held_target target;
     int exit_code = CLI_FAILED;
+    if (mount_point_refuse_node(path, fault)) {
+        cli_error("%s", fault);
+        return CLI_FAILED;
+    }
     held_target_init(&target, held_socket_same_dir(dir, path));
     const int connection = held_socket_connect(dir, &node);
     if (connection < 0) {

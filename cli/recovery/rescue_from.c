@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/local/mount_point.h"
 #include "node/datadir/disk_needs.h"
 #include "node/datadir/datadir.h"
 #include "cli/recovery/rescue_internal.h"
@@ -75,7 +76,12 @@ static int empty_store(const struct combine_run *r, enum disk_env env) {
 }
 
 static int open_target(struct combine_run *r) {
+    char fault[MOUNT_POINT_TEXT_SIZE];
     struct parts seen;
+    if (mount_point_refuse_node(r->options->target, fault)) {
+        cli_error("%s", fault);
+        return ERR_REFUSED;
+    }
     if (disk_needs_refuse_store(r->options->target, r->dir.error, sizeof(r->dir.error))) {
         cli_error("%s", r->dir.error);
         return ERR_REFUSED;

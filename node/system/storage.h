@@ -21,5 +21,8 @@ struct sys_storage {
  * disk, both ids are st_dev. */
 struct sys_storage sys_storage_of(int dir, const char *path);
 bool sys_storage_is_shared(const struct sys_storage *a, const struct sys_storage *b);
+/* The number of directories between the top of a file system and the directory of it that is mounted above `path`. It
+ * is 0 for a whole disk, and if it is unknown. */
+unsigned sys_mount_depth(const char *path);
 
 #endif

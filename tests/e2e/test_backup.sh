@@ -268,41 +268,15 @@ must shoal 12 restore "$work/tokens-11"
 must shoal 11 backup "$work/tokens-11"
 [ ! -e "$work/tokens-11/restored" ] || fail "restore drills use up the eras"
 
-# --- a disk that is not mounted -------------------------------------------------------------------------------------
+# --- disks that take turns ----------------------------------------------------------------------------------------------
 
-mounted() { # MOUNT-ARGUMENTS: backs up after that mount, which only this command sees
-    # shellcheck disable=SC2016 # the inner shell expands them
-    unshare --mount sh -c 'mount "$@" && exec "$0" backup -d 12 mnt/swarm' "$SHOAL" "$@"
-}
-cd "$work" && mkdir mnt || exit 1
+cd "$work" || exit 1
 must shoal 12 backup rotated
 mv rotated shelved
 expect 0 "a backup to the next disk" shoal 12 backup rotated
 [ ! -s stderr ] || fail "it warns: $(cat stderr)"
 rm -r rotated && mv shelved rotated
 refused 0 'lacks the snapshot' "the earlier disk as a source" "$SHOAL" restore --list rotated
-if [ -f /etc/fstab ] && unshare --mount mount -t tmpfs disk mnt 2>/dev/null; then
-    expect 0 "a backup to a disk" mounted -t tmpfs disk mnt
-    [ ! -s stderr ] || fail "it warns: $(cat stderr)"
-    refused 0 'no disk is mounted at .*/mnt,' "a backup without that disk" shoal 12 backup mnt/swarm
-    expect 0 "a backup with a disk again" mounted -t tmpfs disk mnt
-    note=$(sed -n 's/.*the disk may hide it.* delete //p' stderr)
-    mv mnt/swarm hidden
-    rm "$note" || fail "it does not point to the hidden backup: $(cat stderr)"
-    expect 0 "which is usable elsewhere" shoal 12 restore --merge -n hidden
-    expect 0 "the next backup" mounted -t tmpfs disk mnt
-    ! grep hide stderr || fail "it still warns"
-    rm -r "$XDG_STATE_HOME"
-    echo "LABEL=backup $(pwd -P)/mnt/ ext4 nofail 0 2" >fstab
-    refused 0 '/etc/fstab' "a first backup without the disk" mounted --bind fstab /etc/fstab
-    (
-        export SHOAL_PROBE_LISTEN=off XDG_STATE_HOME='' HOME='' # as in the image
-        refused 0 'no backup yet.*on the host' "a container whose volume is empty" mounted -t tmpfs disk mnt
-        expect 0 "a container that finds its backup" shoal 12 backup mnt/swarm
-        [ "$(stat -c %m mnt)" != / ] || said_once 'on no volume' "a container without a volume" stderr
-        ! grep 'no backup yet' stderr || fail "it takes the backup for a new one"
-    ) || exit 1
-fi
 cd "$OLDPWD" || exit 1
 
 # --- frozen formats -------------------------------------------------------------------------------------------------

@@ -102,9 +102,6 @@ if [ -f /etc/fstab ] && unshare --mount true 2>/dev/null; then
     refused 1 'not mounted; mount it, or delete its line' 'a bare mount point' \
         with_fstab node -d "$work/1" --listen "$(address 1)" --name pod-1
     [ -z "$(ls -A "$work/1")" ] || fail 'the mount point was written to'
-    echo "LABEL=data $(realpath "$work")/bare ext4 nofail 0 2" >"$work/fstab"
-    expect 0 'a swarm is founded on a bare mount point' with_fstab init -d "$work/bare"
-    said_once 'warning: .*not mounted' 'that founding' "$work/stderr"
 fi
 replica 1
 await 1

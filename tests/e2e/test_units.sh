@@ -72,7 +72,7 @@ logs watcher '1 copied'
 stop watcher
 ok "a file for release 0.8.0 works"
 
-grep '^BACKUP_OPTIONS=.--keep' recipes | sed 's|/mnt/backup/||' >backup.conf
+grep '^BACKUP_OPTIONS=./mnt/backup' recipes | sed 's|/mnt/backup/||' >backup.conf
 expand "$units/shoal-backup@.service" name backup.conf
 (run_words) >backup.log 2>&1 || fail "the command of the backup fails"
 expect 0 "the backup has the synced file" "$SHOAL" restore --to restored swarm docs/family/budget.csv

@@ -7,7 +7,7 @@ image:
   pullSecrets: []
 
 # The number of nodes. Raise it to add nodes. A lower number is refused until 'shoal drain' has emptied the other pods.
-# With fewer than 3 at the first start, also set env.SHOAL_REPLICAS to that number.
+# To stay at 2, also set env.SHOAL_REPLICAS to 2 at the first start.
 replicas: 3
 
 storage:
@@ -74,8 +74,8 @@ backup:
   directory: swarm
   # A Secret of your own whose key credentials is from 'shoal invite --client --allow admin | shoal login --print'.
   loginSecret: ""
-  # The number of snapshots.
-  keep: 7
+  # An exact number of snapshots, or "auto". By default, the newest 7 stay, and the first of each day for 30 days.
+  keep: ""
   # Prepares a new swarm for a restore: declares no keys or buckets, and replaces the schedule with a job template.
   restore: false
 

@@ -3,6 +3,7 @@
 
 #include "cli/backup/merge.h"
 #include "cli/backup/maintain.h"
+#include "cli/backup/place.h"
 #include "cli/recovery/reclaim/run.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -96,9 +97,10 @@ static int save_selected(struct reclaim_run *r, struct sift *s) {
     struct archive archive;
     struct catalog catalog;
     snapshot.format = ARCHIVE_FORMAT_SETTINGS;
-    snapshot.keep = ARCHIVE_KEEP_MAX;
+    snapshot.retention = (struct saved_retention){.keep = ARCHIVE_KEEP_MAX};
     snapshot.lost_versions = 0;
     snapshot.catalog = NULL;
+    TRY(place_check_target(r->options.save_to, ""));
     int rc = blocks_open(&archive, r->options.save_to, ARCHIVE_WRITE);
     if (rc == CLI_DONE) {
         rc = archive_prepare(&archive, &id);

@@ -25,7 +25,7 @@
 
 struct mount_row {
     char *line; /* owns the other strings */
-    char *point, *type, *source, *options;
+    char *root, *point, *type, *source, *options;
     uint64_t device; /* of the superblock */
 };
 
@@ -67,7 +67,7 @@ static bool split_row(struct mount_row *row) {
     (void)strsep(&rest, " ");
     const char *major_text = strsep(&rest, ":");
     const char *minor_text = strsep(&rest, " ");
-    (void)strsep(&rest, " ");
+    row->root = strsep(&rest, " ");
     row->point = strsep(&rest, " ");
     if (!row->point || !row->options) {
         return false;
@@ -227,4 +227,18 @@ bool sys_storage_is_shared(const struct sys_storage *a, const struct sys_storage
         }
     }
     return false;
+}
+
+unsigned sys_mount_depth(const char *path) {
+    struct mount_row row = {0};
+    unsigned depth = 0;
+    const int fd = open(path, O_PATH | O_CLOEXEC);
+    if (fd >= 0 && find_mount(fd, &row)) {
+        for (const char *at = row.root; *at != '\0'; at++) {
+            depth += at[0] == '/' && at[1] != '\0';
+        }
+    }
+    free(row.line);
+    sys_close(fd);
+    return depth;
 }

@@ -13,3 +13,8 @@ struct sys_storage sys_storage_of(int dir, const char *path) {
 bool sys_storage_is_shared(const struct sys_storage *a, const struct sys_storage *b) {
     return a->pool_count > 0 && b->pool_count > 0 && a->pools[0] == b->pools[0];
 }
+
+unsigned sys_mount_depth(const char *path) {
+    (void)path;
+    return 0;
+}

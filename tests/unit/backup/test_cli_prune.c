@@ -73,7 +73,7 @@ static void add_snapshot_with(struct fixture *f, const char *files, const char *
         add_file(f, &catalog, *at, strchr(lost, *at) != NULL);
     }
     snapshot.format = ARCHIVE_FORMAT_PACKS;
-    snapshot.keep = 1;
+    snapshot.retention.keep = 1;
     snapshot.lost_versions = strlen(lost);
     assert_int_equal(catalog_store(&f->archive, &catalog, &none, &snapshot.catalog), CLI_DONE);
     assert_int_equal(saved_snapshot_commit(&f->archive, &snapshot), CLI_DONE);
@@ -103,7 +103,8 @@ static void corrupt_block(struct fixture *f, char letter) {
 
 /* Prunes down to one snapshot. `numbers` has a digit for each that must stay. */
 static void prune(struct fixture *f, uint64_t loss_stamp, int rc, const char *numbers) {
-    assert_int_equal(maintain_prune(&f->archive, 1, &(const struct retention_evidence){.loss_stamp = loss_stamp}), rc);
+    const struct retention_evidence evidence = {.loss_stamp = loss_stamp};
+    assert_int_equal(maintain_prune(&f->archive, (struct saved_retention){.keep = 1}, &evidence, false), rc);
     blocks_close(&f->archive);
     open_archive(f);
     assert_int_equal(f->archive.count, strlen(numbers));
