@@ -79,14 +79,19 @@ refused 2 "HOST:PORT" "an address that is none" shoal 1 service register web now
 ok "a service is found where it answers"
 
 open=127.0.0.1:$(cat 2.port)
+python3 -u -c 'import signal, socket
+s = socket.socket(); s.bind(("127.0.0.1", 0)); print("127.0.0.1:%d" % s.getsockname()[1]); signal.pause()' >closed &
+pids="$pids $!"
+wait_for 30 "a port that refuses connections" test -s closed
+closed=$(cat closed)
 [ "$(shoal 1 service register db "$open" --check tcp --ttl 3s --json | jq -r .state)" = passing ] || fail "an open port does not pass"
-shoal 2 service register db 127.0.0.1:1 --ttl 3s >/dev/null || fail "an instance without a check"
+shoal 2 service register db "$closed" --ttl 3s >/dev/null || fail "an instance without a check"
 for _ in $(seq 20); do
     [ "$(shoal 3 service resolve db --pick least-time)" = "$open" ] || fail "of two the one that does not answer is given"
 done
-shoal 3 service deregister db "$open" && shoal 3 service deregister db 127.0.0.1:1 || fail "instances cannot be taken back"
+shoal 3 service deregister db "$open" && shoal 3 service deregister db "$closed" || fail "instances cannot be taken back"
 refused 3 "no such instance" "an instance that was taken back" shoal 1 service deregister db "$open"
-refused 1 "critical for too long" "a closed port" shoal 1 service register db 127.0.0.1:2 --check tcp --remove-after 300ms --foreground
+refused 1 "critical for too long" "a closed port" shoal 1 service register db "$closed" --check tcp --remove-after 300ms --foreground
 wait_for 20 "registrations that were taken back end" has_ended db
 shoal 2 service register kept 10.0.2.1:80 --ttl 3s >/dev/null
 ok "a registration outlives its command, until it is taken back"
