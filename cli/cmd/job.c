@@ -198,6 +198,11 @@ static int job_export(struct job_command *j) {
         cli_error("job %s comes from 'shoal run'; only services and periodic jobs can be exported", j->name);
         return CLI_PRECONDITION;
     }
+    const shoal_strings variables = j->job->spec->environment;
+    if (variables && variables[0] && !strchr(variables[0], '=')) {
+        cli_error("job %s: permission denied: the values of its variables need write access to its pool", j->name);
+        return CLI_FAILED;
+    }
     job_file_print(j->job->spec);
     return cli_finish_output();
 }

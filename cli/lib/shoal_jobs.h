@@ -70,7 +70,7 @@ struct shoal_job_spec {
     const char *name;
     int kind;
     shoal_strings command;
-    shoal_strings environment;     /* NAME=VALUE */
+    shoal_strings environment;     /* NAME=VALUE; a client that may not write the pool reads only NAME */
     shoal_strings settings;        /* NAME=VALUE, which only the agent interprets: ports, checks, limits, the sandbox */
     shoal_strings needs;           /* features that the agent must have, so that no limit is ignored */
     shoal_strings selector;        /* each is the agent's name or one of its labels */

@@ -390,6 +390,28 @@ int jobs_signed_decode(struct space_bytes record, struct jobs_signed *out) {
     return rc;
 }
 
+void jobs_encode_without_values(const struct jobs_signed *job, struct buf *out) {
+    struct jobs_signed shown = {.spec = job->spec};
+    struct buf names, body;
+    buf_init(&names, SPACE_VALUE_MAX);
+    buf_init(&body, SPACE_VALUE_MAX);
+    for (const char *variable = NULL; (variable = jobs_string_next(job->spec.environment, variable)) != NULL;) {
+        buf_append(&names, variable, strcspn(variable, "="));
+        buf_append(&names, "", 1);
+    }
+    shown.spec.environment = (struct space_bytes){names.bytes, names.size};
+    schema_encode(&spec_schema, &shown.spec, &body);
+    shown.body = (struct space_bytes){body.bytes, body.size};
+    memcpy(shown.key, job->key, sizeof(shown.key));
+    if (names.error || body.error) {
+        out->error = ERR_NOMEM;
+    } else {
+        jobs_record_encode(&signed_schema, &shown, out);
+    }
+    buf_release(&body);
+    buf_release(&names);
+}
+
 bool jobs_signature_is_valid(const struct jobs_signed *job) {
     uint8_t message[JOBS_SIGNED_SIZE];
     spec_message(job->body, message);

@@ -91,6 +91,9 @@ const char *jobs_spec_refusal(const struct jobs_spec *spec);
 void jobs_spec_sign(const struct jobs_spec *spec, const struct identity *signer, struct buf *out);
 /* The result points into the record, and its signature has not been verified. ERR_PROTOCOL. */
 int jobs_signed_decode(struct space_bytes record, struct jobs_signed *out);
+/* Appends the record with only the names of its variables. It omits the signature, which would confirm a guessed value.
+ * Errors are those of the buffer. */
+void jobs_encode_without_values(const struct jobs_signed *job, struct buf *out);
 bool jobs_signature_is_valid(const struct jobs_signed *job);
 /* Whether two submissions of a service or a periodic job differ at most in their generation and their time. */
 bool jobs_is_same_job(const struct jobs_signed *a, const struct jobs_signed *b);
