@@ -140,9 +140,9 @@ endif()
 shoal_part(HTTP "HTTP checks and --metrics-listen" NEEDS ${http_needs} CURL
            SOURCES gateways/http/*.c coord/http_check.c curl/libcurl.c)
 
-# Every build can merge the S3 keys of a backup.
+# Every build can merge the S3 keys of a backup, and take their rights on a bucket that it removes.
 file(GLOB key_sources cli/gateways/s3/auth/access_key.c cli/gateways/s3/auth/key_admin.c cli/gateways/http/arena.c
-     cli/gateways/http/encoding.c)
+     cli/gateways/http/encoding.c cli/gateways/s3/auth/grant_sweep.c)
 list(REMOVE_ITEM optional_sources ${wanted_sources} ${key_sources})
 list(REMOVE_ITEM cli_sources ${optional_sources})
 

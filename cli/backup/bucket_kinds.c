@@ -196,7 +196,30 @@ static json_t *find_missing(struct catalog *catalog, const struct catalog_item *
                        lacks_sse ? record_number(SHOAL_SSE_DEFAULT) : NULL);
 }
 
+static bool has_config_row(struct catalog *catalog, const char *start) {
+    char *prefix = catalog_key("space", S3_CONFIG_SPACE, start);
+    prefix[strlen(prefix) - strlen("\"]")] = '\0';
+    struct catalog_cursor *cursor = catalog_scan(catalog, prefix);
+    const bool exists = catalog_next(cursor) != NULL;
+    catalog_cursor_free(cursor);
+    free(prefix);
+    return exists;
+}
+
+/* Up to release 0.9.0, a bucket obeys public ACLs without a setting. */
+static void add_public_acls(const struct catalog_item *bucket, struct catalog *changes) {
+    struct bucket_description saved;
+    bucket_description_init(&saved, bucket->name);
+    CHECK(saved_bucket_decode(bucket->value, &saved));
+    if (saved.created_ms != 0) {
+        CHECK(json_object_set_new(saved.rules, S3_PUBLIC_ACLS_SETTING, json_string(S3_PUBLIC_ACLS_DOCUMENT)) == 0);
+        saved_bucket_add_rules(changes, &saved);
+    }
+    bucket_description_release(&saved);
+}
+
 void kinds_recover(const struct saved_snapshot *snapshot, struct catalog *catalog) {
+    const bool obeys_acls = has_config_row(catalog, S3_KEY_ROW) && !has_config_row(catalog, S3_FORMAT_ROW);
     struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("bucket"));
     struct layout_survey layouts = {0};
     struct catalog changes;
@@ -213,6 +236,9 @@ void kinds_recover(const struct saved_snapshot *snapshot, struct catalog *catalo
             catalog_set(&changes, catalog_key("bucket", bucket.name, NULL), record_text(json_incref(bucket.value)));
         }
         json_decref(missing);
+        if (obeys_acls) {
+            add_public_acls(&bucket, &changes);
+        }
         catalog_item_release(&bucket);
     }
     catalog_cursor_free(cursor);

@@ -190,6 +190,7 @@ static int merge_all(struct histories *h, uint32_t era) {
     }
     if (!h->is_reclaim) {
         TRY(raise_era(h, era));
+        TRY(histories_separate_namesakes(h));
     }
     TRY(merge_each(h, CATALOG_KIND("bucket"), histories_merge_bucket));
     TRY(histories_merge_keys(h));

@@ -62,6 +62,7 @@ void histories_note_corrupt(void *histories, const char *name, const struct save
 int histories_merge_bucket(struct histories *h, const struct catalog_item *item);    /* merge_buckets.c */
 int histories_complete_bucket(struct histories *h, const struct catalog_item *item); /* merge_buckets.c */
 int histories_check_added_keys(struct histories *h);                                 /* merge_keys.c */
+int histories_separate_namesakes(struct histories *h);                               /* merge_keys.c */
 int histories_merge_keys(struct histories *h);                                       /* merge_keys.c */
 int histories_merge_files(struct histories *h);                                      /* merge_files.c */
 int histories_merge_space(struct histories *h, const struct catalog_item *item);     /* merge_spaces.c */

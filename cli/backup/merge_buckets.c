@@ -131,6 +131,17 @@ static int merge_policy(struct histories *h, const struct bucket_description *sa
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
 
+/* A saved public access block must not lift the default one. Returns a new reference. */
+static json_t *restriction_of(const char *rule, json_t *document, const json_t *rules) {
+    char block[BUCKET_BLOCK_SIZE];
+    if (strcmp(rule, "public-access") != 0 || json_object_get(rules, S3_PUBLIC_ACLS_SETTING) ||
+        bucket_block_ignores_acls(json_string_value(document))) {
+        return json_incref(document);
+    }
+    bucket_block_ignoring_acls(json_string_value(document), block);
+    return json_string(block);
+}
+
 static void merge_other_rules(struct histories *h, const struct bucket_description *saved, json_t *rules) {
     const char *rule;
     json_t *document;
@@ -141,7 +152,7 @@ static void merge_other_rules(struct histories *h, const struct bucket_descripti
             continue;
         }
         if (only_restricts && !present) {
-            CHECK(json_object_set(rules, rule, document) == 0);
+            CHECK(json_object_set_new(rules, rule, restriction_of(rule, document, rules)) == 0);
             histories_note(h, NOTE_ADDED, "bucket", saved->name, "its S3 setting '%s'", rule);
         } else {
             histories_note(h, NOTE_LEFT_OUT, "bucket", saved->name, "its saved S3 setting '%s'", rule);

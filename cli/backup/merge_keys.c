@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/backup/merge.h"
+#include "cli/backup/saved_bucket.h"
 #include "cli/gateways/s3/auth/key_admin.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -125,8 +126,8 @@ static void add_denial(struct s3_key *key, const struct s3_key_rule *saved, unsi
 
 /* ---- keys ------------------------------------------------------------------------------------------------------- */
 
-/* Revision 0 creates the key. */
-static int store_key(const struct histories *h, const struct s3_key *key, uint64_t revision) {
+/* Revision 0 creates the key. `summary` is NULL, or the text of the audit event of a change. */
+static int store_key(const struct histories *h, const struct s3_key *key, uint64_t revision, const char *summary) {
     struct shoal *shoal = h->params->shoal;
     if (key->rule_count > S3_KEY_RULES_MAX) {
         cli_error("key %s would exceed %d rules with the saved denials; remove some", key->name, S3_KEY_RULES_MAX);
@@ -142,7 +143,8 @@ static int store_key(const struct histories *h, const struct s3_key *key, uint64
         op = s3_key_create(shoal, key, record, &(const struct s3_key_change){.grants = "its rights in a backup"},
                            "shoal restore");
     } else {
-        op = s3_key_update(shoal, key, record, &(const struct s3_key_change){.grants = "what a backup does not deny"},
+        op = s3_key_update(shoal, key, record,
+                           &(const struct s3_key_change){.grants = "what a backup does not deny", .summary = summary},
                            revision);
     }
     free(record);
@@ -165,7 +167,7 @@ static int restrict_key(struct histories *h, const struct s3_key *saved, struct 
     }
     note_rights(h, NOTE_LEFT_OUT, key->name, "only the backup allows", describe(saved, S3_ALLOWED, key));
     note_rights(h, NOTE_REVIEW, key->name, "only the swarm allows", describe(key, S3_ALLOWED, saved));
-    return is_changed ? store_key(h, key, revision) : CLI_DONE;
+    return is_changed ? store_key(h, key, revision, NULL) : CLI_DONE;
 }
 
 /* `present` collects the access keys by the names of their keys. */
@@ -210,7 +212,7 @@ static int merge_missing_key(struct histories *h, const char *name, json_t *pres
         histories_note(h, NOTE_LEFT_OUT, "key", name, "with its rules, because the key %s has its access key", holder);
     } else if (is_named(h->added_keys, name)) {
         histories_note(h, NOTE_ADDED, "key", name, "with %s", rights);
-        rc = store_key(h, &key, 0);
+        rc = store_key(h, &key, 0, NULL);
     } else if (h->is_reclaim && h->was_revoked(h->ctx, key.created_ms)) {
         histories_note(h, NOTE_LEFT_OUT, "key", name, "it was revoked; --add-keys %s brings it back, with %s", name,
                        rights);
@@ -220,6 +222,11 @@ static int merge_missing_key(struct histories *h, const char *name, json_t *pres
         if (h->is_reclaim) {
             h->is_incomplete = true; /* Its secret may exist nowhere else. */
         }
+    }
+    if (rc == CLI_DONE && is_valid && !h->dry_run) { /* The merged buckets may name the key. */
+        struct http_arena arena = {0};
+        rc = cli_report_last(s3_key_reserve_name(h->params->shoal, key.name, s3_key_holder_text(&arena, &key)));
+        http_arena_release(&arena);
     }
     free(text);
     s3_key_release(&key);
@@ -251,5 +258,73 @@ int histories_merge_keys(struct histories *h) {
     }
     catalog_cursor_free(cursor);
     json_decref(present);
+    return rc;
+}
+
+/* ---- namesakes -------------------------------------------------------------------------------------------------- */
+
+static bool owns_saved_bucket(struct histories *h, const char *id) {
+    struct catalog_cursor *cursor = catalog_scan(h->params->catalog, CATALOG_KIND("bucket"));
+    bool owns = false;
+    for (const struct catalog_entry *entry; !owns && (entry = catalog_next(cursor));) {
+        struct bucket_description saved = {0};
+        struct catalog_item item;
+        catalog_item_init(&item, entry);
+        owns = saved_bucket_decode(item.value, &saved) && strcmp(saved.owner, id) == 0;
+        catalog_item_release(&item);
+    }
+    catalog_cursor_free(cursor);
+    return owns;
+}
+
+/* Whether the backup's owners and grantees mean another key by this key's ID. */
+static bool is_namesake(struct histories *h, const struct s3_key *key) {
+    struct s3_key saved;
+    bool is_other;
+    if (find_saved_key(h, key->name, &saved)) {
+        is_other = saved.id[0] == '\0' && strcmp(saved.access_key, key->access_key) != 0;
+    } else {
+        is_other = !h->params->snapshot->lacks_keys && owns_saved_bucket(h, key->name);
+    }
+    s3_key_release(&saved);
+    return is_other && key->id[0] == '\0';
+}
+
+static int replace_ownership_with_rules(struct shoal *shoal, struct s3_key *key) {
+    const struct shoal_bucket *bucket;
+    struct shoal_op *op = shoal_bucket_list(shoal, NULL);
+    int status;
+    while ((status = shoal_bucket_next(op, &bucket)) == 0) {
+        if (strcmp(bucket->record.owner, key->name) == 0) {
+            (void)s3_key_fill_rights(key, bucket->name, "", S3_RIGHTS_ALL);
+        }
+    }
+    return cli_end_lookup(op, status);
+}
+
+static int separate_if_namesake(struct histories *h, struct s3_key *key, uint64_t revision) {
+    if (!is_namesake(h, key)) {
+        return CLI_DONE;
+    }
+    TRY(replace_ownership_with_rules(h->params->shoal, key));
+    s3_key_derive_id(key);
+    histories_note(h, NOTE_REVIEW, "key", key->name,
+                   "the backup has another key of this name, whose rights it does not get; it keeps its rules and its "
+                   "buckets, but repeat its grants in ACLs and policies");
+    return store_key(h, key, revision, "a new ID, because a backup has another key of this name");
+}
+
+int histories_separate_namesakes(struct histories *h) {
+    const struct shoal_key *row;
+    struct shoal_op *op = shoal_kv_list(h->params->shoal, S3_CONFIG_SPACE, S3_KEY_ROW, NULL);
+    int status = 0, rc = CLI_DONE;
+    while (rc == CLI_DONE && (status = shoal_key_next(op, &row)) == 0) {
+        struct s3_key key;
+        if (s3_key_decode(row->value, row->value_size, &key)) {
+            rc = separate_if_namesake(h, &key, row->revision);
+        }
+        s3_key_release(&key);
+    }
+    TRY(cli_end_lookup(op, status));
     return rc;
 }

@@ -52,6 +52,9 @@ static bool keeps_less(const struct bucket_description *from, const struct bucke
 
 static bool lacks_rule(const struct bucket_copy *copy, const char *rule) {
     const json_t *own = copy->target.description.rules;
+    if (strcmp(rule, S3_PUBLIC_ACLS_SETTING) == 0) {
+        return false; /* The target is stricter without it. */
+    }
     return own && !json_object_get(own, rule) && json_object_get(copy->source->rules, rule);
 }
 
@@ -77,7 +80,8 @@ bool bucket_copy_lacks_storage(const struct bucket_copy *copy) {
 
 static bool may_lack_rules(const struct bucket_copy *copy) {
     const json_t *rules = copy->source->rules;
-    return !rules || (json_object_size(rules) > 0 && !copy->target.description.rules);
+    const size_t grants = json_object_get(rules, S3_PUBLIC_ACLS_SETTING) ? 1 : 0;
+    return !rules || (json_object_size(rules) > grants && !copy->target.description.rules);
 }
 
 static void add_weakness(char list[WEAKNESSES_SIZE], bool applies, const char *prefix, const char *name) {

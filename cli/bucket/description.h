@@ -68,6 +68,10 @@ int bucket_create_record(struct shoal *shoal, const struct bucket_description *b
 
 /* The rules that decide on access, with those that only restrict it first. NULL ends the list. */
 extern const char *const bucket_access_rules[];
+#define BUCKET_BLOCK_SIZE 384
+/* Writes a public access block that also ignores public ACLs. `block` is a stored one, or NULL. */
+void bucket_block_ignoring_acls(const char *block, char out[BUCKET_BLOCK_SIZE]);
+bool bucket_block_ignores_acls(const char *block);
 
 /* The key of a rule in S3_CONFIG_SPACE. That of "" is the prefix of all except BUCKET_RULE_EVENTS. */
 const char *bucket_rule_row(const struct bucket_description *bucket, const char *rule, char out[SHOAL_KEY_MAX + 1]);

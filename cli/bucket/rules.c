@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/bucket/description.h"
 #include "cli/term/connect.h"
@@ -11,7 +12,27 @@
 
 #define REMOVAL_MS 1000 /* The rules are in an arc that the deletion of a bucket does not need otherwise. */
 
-const char *const bucket_access_rules[] = {"public-access", "ownership", "minio-mode", "policy", "acl", NULL};
+const char *const bucket_access_rules[] = {"public-access",        "ownership", "minio-mode", "policy", "acl",
+                                           S3_PUBLIC_ACLS_SETTING, NULL};
+
+static const char *flag_of(const char *block, const char *element) {
+    const char *found = block ? strstr(block, element) : NULL;
+    return found && strncasecmp(found + strlen(element), "true", strlen("true")) == 0 ? "true" : "false";
+}
+
+void bucket_block_ignoring_acls(const char *block, char out[BUCKET_BLOCK_SIZE]) {
+    (void)snprintf(out, BUCKET_BLOCK_SIZE,
+                   "<PublicAccessBlockConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">"
+                   "<BlockPublicAcls>%s</BlockPublicAcls><IgnorePublicAcls>true</IgnorePublicAcls>"
+                   "<BlockPublicPolicy>%s</BlockPublicPolicy><RestrictPublicBuckets>%s</RestrictPublicBuckets>"
+                   "</PublicAccessBlockConfiguration>",
+                   flag_of(block, "<BlockPublicAcls>"), flag_of(block, "<BlockPublicPolicy>"),
+                   flag_of(block, "<RestrictPublicBuckets>"));
+}
+
+bool bucket_block_ignores_acls(const char *block) {
+    return strcmp(flag_of(block, "<IgnorePublicAcls>"), "true") == 0;
+}
 
 const char *bucket_rule_row(const struct bucket_description *bucket, const char *rule, char out[SHOAL_KEY_MAX + 1]) {
     if (strcmp(rule, BUCKET_RULE_EVENTS) == 0) {

@@ -8,6 +8,7 @@
 #include "cli/bucket/sse.h"
 #include "cli/bucket/text.h"
 #include "cli/bucket/warnings.h"
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/buckets/rule_commands.h"
 #include "cli/term/format.h"
 #include "cli/term/fs_call.h"
@@ -590,6 +591,9 @@ static int change_settings(struct bucket_command *c, bool creates) {
     if (!exists && !creates) {
         return refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
+    if (creates) {
+        s3_rules_convert_old(c->shoal);
+    }
     return apply_settings(c, &bucket, creates);
 }
 
@@ -615,6 +619,16 @@ static int abort_uploads(struct bucket_command *c) {
         }
     }
     return cli_report(op, rc);
+}
+
+static int end_grants(const struct bucket_command *c) {
+    const int rc = s3_grant_sweep_run(c->shoal, c->bucket);
+    if (rc != 0) {
+        cli_error(
+            "bucket rm %s: S3 keys may still have rights on this name: %s; create the bucket, and remove it again",
+            c->bucket, err_text(rc));
+    }
+    return cli_exit_of(rc);
 }
 
 static int refuse_not_empty(struct bucket_command *c, const struct shoal_bucket *bucket, const char *why) {
@@ -653,6 +667,7 @@ static int bucket_rm(struct bucket_command *c) {
     if (bucket.record.created_ms != 0) {
         removal = bucket_remove_rules(c->shoal, c->bucket, bucket.record.created_ms);
     }
+    TRY(end_grants(c));
     TRY(abort_uploads(c));
     TRY(send_settings(c, NULL));
     if (removal) {

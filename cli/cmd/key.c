@@ -6,8 +6,12 @@
 
 #include "cli/bucket/description.h"
 #include "cli/bucket/review.h"
+#include "cli/gateways/s3/auth/acl.h"
+#include "cli/gateways/s3/auth/declarations.h"
 #include "cli/gateways/s3/auth/exposure.h"
 #include "cli/gateways/s3/auth/key_import.h"
+#include "cli/gateways/s3/auth/upgrade.h"
+#include "cli/gateways/s3/objects/object_record.h"
 #include "cli/term/name_args.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
@@ -41,6 +45,12 @@ static void print_rule(const char *label, const struct s3_key_rule *rule, unsign
         return;
     }
     printf("%-16s", label);
+    if (strcmp(rule->bucket, S3_NEW_BUCKET) == 0) {
+        fputs("create on ", stdout);
+        format_name(stdout, rule->prefix, strlen(rule->prefix));
+        putchar('\n');
+        return;
+    }
     s3_print_rights(stdout, rights);
     fputs(" on ", stdout);
     format_name(stdout, rule->bucket, strlen(rule->bucket));
@@ -57,7 +67,11 @@ static void print_key(const struct key_command *c, const struct s3_key *key, con
     }
 
     format_time(key->created_ms, created);
-    printf("name            %s\naccess key      %s\n", key->name, key->access_key);
+    printf("name            %s\n", key->name);
+    if (key->id[0] != '\0') {
+        printf("id              %s\n", key->id);
+    }
+    printf("access key      %s\n", key->access_key);
     if (with_secret) {
         printf("secret key      %s\n", key->secret_key);
     }
@@ -174,6 +188,31 @@ static int name_creator(const struct key_command *c, char out[CREATOR_SIZE]) {
 
 /* ---- subcommands ------------------------------------------------------------------------------------------------ */
 
+/* A denial is left to the next request, whose message has the remedy. */
+static int report_preparation(const struct key_command *c, int rc) {
+    if (rc == SHOAL_ERR_DENIED) {
+        return CLI_DONE;
+    }
+    if (rc != 0) {
+        cli_error("key %s: cannot check which buckets and keys have used the name: %s", c->verb, err_text(rc));
+    }
+    return cli_exit_of(rc);
+}
+
+/* A converted configuration records the name of each key that it has had. The search for owners then only adds those
+ * of copied buckets, and needs every arc, so its failure must not keep an operator from replacing a key. */
+static int choose_id(const struct key_command *c, struct s3_key *key) {
+    const struct shoal_key *row;
+    TRY(report_preparation(c, s3_upgrade_run(c->shoal)));
+    (void)s3_reserve_absent_users(c->shoal);
+    struct shoal_op *op = s3_key_find_holder(c->shoal, c->name);
+    const int status = shoal_key_next(op, &row);
+    if (status == 0) {
+        s3_key_derive_id(key);
+    }
+    return cli_end_lookup(op, status);
+}
+
 static int new_key(const struct key_command *c) {
     struct s3_key key;
     char creator[CREATOR_SIZE];
@@ -181,6 +220,9 @@ static int new_key(const struct key_command *c) {
     s3_key_generate(c->name, &key);
 
     int exit_code = name_creator(c, creator);
+    if (exit_code == CLI_DONE) {
+        exit_code = choose_id(c, &key);
+    }
     if (exit_code == CLI_DONE) {
         exit_code = store(c, &key, &change, 0, creator);
     }
@@ -234,7 +276,7 @@ static int print_keys(const struct key_command *c, bool with_rules) {
         } else if (json) {
             s3_key_print_json(&list, &key, s3_key_creator(c->creators, &key), false);
         } else if (with_rules) {
-            print_key(c, &key, NULL, false);
+            print_key(c, &key, s3_key_creator(c->creators, &key), false);
             putchar('\n');
         } else {
             print_row(&key);
@@ -281,6 +323,7 @@ static int import_key(const struct key_command *c) {
         return exit_code;
     }
 
+    TRY(report_preparation(c, s3_upgrade_run(c->shoal)));
     int rc = s3_key_import(c->shoal, &import, &result);
     if (rc != 0) {
         cli_error("key import: %s", result.why);
@@ -351,6 +394,9 @@ done:
 
 static int change_rights(const struct key_command *c) {
     const bool allows = strcmp(c->verb, "allow") == 0;
+    if (allows) { /* A later conversion would take a right on a bucket that is not yet created. */
+        (void)s3_upgrade_run(c->shoal);
+    }
     const struct s3_key_change change = {.allows = allows,
                                          .creates_buckets = c->create_buckets,
                                          .rights = c->bucket[0] ? chosen_rights(c, allows) : 0,
@@ -376,8 +422,24 @@ static void warn_if_declared(const struct key_command *c) {
     }
 }
 
+/* Records the name of a key that the previous release has created. A full disk must not keep the key alive. */
+static void reserve_name(const struct key_command *c) {
+    struct http_arena arena = {0};
+    const struct shoal_key *row;
+    struct s3_key key = {0};
+    struct shoal_op *op =
+        shoal_kv_get(c->shoal, S3_CONFIG_SPACE, http_arena_printf(&arena, S3_KEY_ROW "%s", c->name), NULL);
+    if (shoal_key_next(op, &row) == 0 && s3_key_decode(row->value, row->value_size, &key)) {
+        (void)s3_key_reserve_name(c->shoal, c->name, s3_key_holder_text(&arena, &key));
+    }
+    s3_key_release(&key);
+    shoal_op_free(op);
+    http_arena_release(&arena);
+}
+
 static int remove_key(const struct key_command *c) {
     TRY(load_creator(c));
+    reserve_name(c);
     struct shoal_op *op = s3_key_remove(c->shoal, c->name);
     int rc = shoal_wait(op);
     bool missing = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
@@ -400,7 +462,41 @@ static int remove_key(const struct key_command *c) {
 
 /* ---- the review ------------------------------------------------------------------------------------------------- */
 
-static void print_bucket_access(const struct shoal_bucket *listed, const json_t *rules) {
+/* A listing has no ACLs, so each version takes a request. */
+static int find_if_public(struct shoal *shoal, const struct shoal_file *listed, bool *out) {
+    struct http_arena arena = {0};
+    const struct shoal_file *file;
+    struct s3_object object;
+    struct shoal_op *op = shoal_head(shoal, listed->name, &listed->version);
+    const int status = shoal_file_info(op, &file);
+    *out = status == 0 && s3_object_decode(&arena, file, &object) == 0 && object.acl && s3_acl_is_public(object.acl);
+    http_arena_release(&arena);
+    return cli_end_lookup(op, status);
+}
+
+/* It ends at the first such file. */
+static int print_public_file(struct shoal *shoal, struct s3_bucket *bucket) {
+    const struct shoal_file *file;
+    const struct shoal_list_options *options = SHOAL_OPTIONS(
+        shoal_list_options, .as_object = true, .old_versions = bucket->record.versioning != SHOAL_VERSIONING_OFF);
+    struct shoal_op *op = shoal_list(shoal, http_arena_printf(&bucket->arena, "%s/", bucket->name), options);
+    bool is_public = false;
+    int status = 0, exit_code = CLI_DONE;
+    while (exit_code == CLI_DONE && !is_public && (status = shoal_file_next(op, &file)) == 0) {
+        if (!file->is_marker) {
+            exit_code = find_if_public(shoal, file, &is_public);
+        }
+    }
+    if (is_public) {
+        format_planned("  has files with a PUBLIC ACL, such as", file->name);
+        printf("  to ignore such ACLs, run: shoal bucket set %s public=no\n", bucket->name);
+    }
+    TRY(cli_end_lookup(op, status));
+    return exit_code;
+}
+
+/* A bucket whose files cannot be examined must not stop the review of the others. */
+static void print_bucket_access(struct shoal *shoal, const struct shoal_bucket *listed, const json_t *rules) {
     struct s3_bucket *bucket = s3_bucket_new(listed->name, &listed->record);
     for (unsigned setting = 0; setting <= S3_SETTING_OWNERSHIP; setting++) {
         const json_t *document = json_object_get(rules, s3_setting_name(setting));
@@ -413,6 +509,10 @@ static void print_bucket_access(const struct shoal_bucket *listed, const json_t 
            json_object_get(rules, s3_setting_name(S3_SETTING_POLICY)) ? "" : ", no policy");
     for (const char *const *rule = bucket_access_rules; *rule; rule++) {
         bucket_print_rule(stdout, *rule, json_object_get(rules, *rule));
+    }
+    const bool obeys_acls = s3_bucket_obeys_public_acls(bucket) && bucket->ownership != S3_BUCKET_OWNER_ENFORCED;
+    if (obeys_acls && print_public_file(shoal, bucket) != CLI_DONE) {
+        puts("  may have files with a PUBLIC ACL");
     }
     s3_bucket_unref(bucket);
 }
@@ -427,7 +527,7 @@ static int print_buckets_access(const struct key_command *c) {
         bucket.created_ms = listed->record.created_ms;
         exit_code = bucket_read_rules(c->shoal, &bucket);
         if (exit_code == CLI_DONE) {
-            print_bucket_access(listed, bucket.rules);
+            print_bucket_access(c->shoal, listed, bucket.rules);
         }
         bucket_description_release(&bucket);
     }
@@ -462,6 +562,8 @@ static int review_access(const struct key_command *c) {
         printf("the present S3 keys and bucket rules are accepted\n");
         return CLI_DONE;
     }
+    (void)s3_upgrade_run(c->shoal);
+    (void)s3_end_undeclared(c->shoal, &(bool){false});
     TRY(print_keys(c, true));
     TRY(print_buckets_access(c));
     (void)print_share_links(c); /* Their arc may lack a quorum, which must not stop the review of the keys. */
@@ -632,7 +734,7 @@ static const struct cli_option options[] = {
     {"yes", 0, NULL, "Confirm that the keys and the rules that 'review' prints are right.",
      CLI_FLAG(struct key_command, yes)},
     {"json", 0, NULL,
-     "Print {access_key, secret_key} for new, and {name, removed} for rm. Otherwise print {name, access_key, "
+     "Print {access_key, secret_key} for new, and {name, removed} for rm. Otherwise print {name, id, access_key, "
      "created, created_by, create_buckets, rights}, or an array of these; rotate adds {secret_key}.",
      CLI_FLAG(struct key_command, json)},
     {0}};
@@ -660,11 +762,11 @@ const struct cli_command command_key = {
         "key from standard input. Repeating an import changes nothing.\n\n"
         "'rotate' replaces the secret key and prints the new one. The access key and the rights stay.\n"
         "The key's sessions and share links in the dashboard end.\n\n"
-        "'review' prints all keys with their rights, and all buckets with their policies. Use it after a\n"
-        "rescue or a restore. It does not examine the ACLs of objects. If a repair has lost keys or policies,\n"
-        "the gateways refuse all requests for objects until 'review --yes'.\n\n"
-        "Buckets belong to a key's name, so a later key of that name owns them again. Changes reach all\n"
-        "gateways (see 'shoal s3') within seconds. These commands need admin access. The node logs each\n"
-        "change as an audit event.\n",
+        "'review' prints all keys with their rights, and all buckets with their policies. It also finds\n"
+        "files that are public by their ACL. Use it after a rescue or a restore. If a repair has lost keys\n"
+        "or policies, the gateways refuse all requests for objects until 'review --yes'.\n\n"
+        "A new key gets nothing from a removed key of the same name, and rights on a bucket end with that\n"
+        "bucket. Changes reach all gateways (see 'shoal s3') within seconds. These commands need admin\n"
+        "access. The node logs each change as an audit event.\n",
     .run = key_run,
 };

@@ -78,7 +78,6 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
     struct serve_status *status = serve_status_new();
     struct serve_probes probes = {.listen = s->probe_listen, .dir = args->dir, .status = status};
     const bool founds = !s->joins && !datadir_is_node(args->dir);
-    const bool declares = s->access_key || s->keys || s->buckets;
     const bool web = is_on(s->web_listen);
     const bool s3 = is_on(s->s3_listen);
     const bool dns = is_requested(s->dns_listen, &s->dns);
@@ -91,8 +90,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
         {"shoal-probes", "the probe server", "probe", SERVE_HELPER, 0, probed ? run_probes : NULL, &probes, false},
         {"shoal-init", "the founding of the swarm", NULL, SERVE_TASK, 1, founds ? run_command : NULL, &s->init, false},
         {"shoal-node", "the node", NULL, SERVE_ESSENTIAL, 2, run_command, &s->node, false},
-        {"shoal-declare", "the creation of the keys and buckets", NULL, SERVE_TASK, 3, declares ? run_declared : NULL,
-         declared, false},
+        {"shoal-declare", "the creation of the keys and buckets", NULL, SERVE_TASK, 3, run_declared, declared, false},
         {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_web : NULL, s, false},
         {"shoal-dns", "the DNS gateway", "dns", SERVE_HELPER, 3, dns ? run_command : NULL, &s->dns, true},
         {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_s3 : NULL, s, false},
@@ -181,6 +179,7 @@ const struct cli_command command_serve = {
         "An empty DIR becomes a new swarm, unless an option names a swarm to join. Each node that joins it\n"
         "adds a copy, up to three. The command prints a line that starts with 'serving:' when all processes\n"
         "are ready. 'check' exits with status 0 if /readyz succeeds, and with 1 otherwise.\n\n"
+        "A declared key, and public=yes, end when no member declares them any more.\n\n"
         "A gateway that exits is restarted. If the node exits, so does the command, with the node's status.\n"
         "SIGTERM and SIGINT stop the S3 gateway and the dashboard, then the node, and then etcd and DNS.\n"
         "SIGHUP reopens the logs, and reloads the certificates and the key file of the S3 gateway.\n",

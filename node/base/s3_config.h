@@ -9,6 +9,13 @@
 #define S3_BUCKET_ROW "bucket/"
 #define S3_BUCKET_ROW_FORMAT S3_BUCKET_ROW "%s/%" PRIu64 "/%s" /* the bucket, its date of creation and a setting */
 #define S3_RECORD_SETTING "record" /* It is no rule, and only makes gateways read the bucket's record again. */
+/* A bucket ignores public ACLs unless it has this setting, or a public access block that obeys them. */
+#define S3_PUBLIC_ACLS_SETTING "public-acls"
+#define S3_PUBLIC_ACLS_DOCUMENT "obeyed"
+/* A space with keys but without this row is that of release 0.9.0 or earlier (cli/gateways/s3/auth/upgrade.h). The
+ * row sorts before the keys, so a restore writes it first. */
+#define S3_FORMAT_ROW "format"
+#define S3_FORMAT "2"
 #define S3_NOTIFY_ROW "notify/"
 #define S3_NOTIFY_ROW_FORMAT S3_NOTIFY_ROW "%s/%" PRIu64
 

@@ -13,7 +13,7 @@ unpack "$compat/0.9.0/rules.tar.xz"
 start_unpacked
 shoal 1 bucket --json stat published | jq -e '.public and .expire_days == 7' >/dev/null || fail "the bucket's rules differ"
 expect 0 "the settings recognize their own rules" shoal 1 bucket set published public=no expire=never
-shoal 1 bucket --json stat published | jq -e '.rules == []' >/dev/null || fail "a rule stays"
+shoal 1 bucket --json stat published | jq -e '[.rules[].kind] == ["blocks"]' >/dev/null || fail "a rule stays"
 ok "public= and expire="
 
 shoal 1 service ls gone 2>&1 | grep -q '127.0.0.1:1 at ' || fail "the automatic removal is forgotten"

@@ -287,7 +287,8 @@ refused 3 'no key named' "a removed key does not return" shoal 8 key show wiki
 declare_keys 9 'wiki secret-three wiki'
 grep -q 'removed key wiki is back' 9.log || fail "a removed key returns with a new secret, and without a warning"
 declare_keys 9 'admin third-secret photos:read' SHOAL_ACCESS_KEY=root
-grep -q 'admin owns the bucket photos' 9.log || fail "the rights of a former main key cause no warning"
+owner=$(shoal 8 key show --json admin | jq -r .id)
+[ "$owner" != admin ] && grep -q 'admin has only its declared rights' 9.log || fail "a former main key still owns its buckets"
 echo secret-old | shoal 8 key import mail >/dev/null && rotated=$(shoal 8 key rotate --json mail | jq -r .secret_key) ||
     fail "no rotation"
 declare_keys 9 'mail secret-old photos'

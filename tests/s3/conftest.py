@@ -69,6 +69,8 @@ def anonymous(gateway):
 
 @pytest.fixture
 def bucket(s3):
+    """It obeys public ACLs, so that the default block hides no wrong ACL from a test."""
     name = f"bucket-{next(NUMBERS)}"
     s3.create_bucket(Bucket=name)
+    s3.delete_public_access_block(Bucket=name)
     return name

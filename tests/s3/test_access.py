@@ -49,7 +49,7 @@ def test_a_new_key_and_bucket_work_at_once_and_a_removed_key_stops(swarm, gatewa
     swarm.shoal("key", "rm", key.name)
     for each in gateway, tls_gateway:
         wait_for("the key stops", lambda g=each: g.raw("GET", "/at-once", key=key).error == (403, "InvalidAccessKeyId"))
-    assert gateway.raw("GET", "/at-once/k", key=swarm.new_key(key.name)).status == 200
+    assert gateway.raw("GET", "/at-once/k", key=swarm.new_key(key.name)).error == DENIED
 
 
 def test_a_key_that_may_only_write_cannot_grant_itself_reading(swarm, gateway, s3, bucket):

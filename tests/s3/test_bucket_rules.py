@@ -79,6 +79,8 @@ def test_the_rules_of_others_stay(swarm, s3, bucket) -> None:
 
 
 def test_a_setting_fails_if_the_rules_of_others_defeat_it(swarm, s3, bucket) -> None:
+    bucket += "-new"
+    s3.create_bucket(Bucket=bucket)
     put_rules(s3, bucket, rule("weekly", 7))
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": statement("Allow", "s3:*", f"{bucket}/pub/*")}))
     before = stat(swarm, bucket)

@@ -16,7 +16,7 @@ import threading
 
 import pytest
 
-from harness import LIMIT_S, error_of, wait_for
+from harness import LIMIT_S, wait_for
 from policies import hashed_table_policy, table_policy
 
 pytestmark = pytest.mark.slow
@@ -199,7 +199,7 @@ def test_pyarrow_removes_a_large_directory_with_a_catalogs_credentials(gateway, 
 
 def test_the_manual_on_temporary_credentials(gateway, s3, tmp_path, monkeypatch):
     page = (HERE.parents[1] / "cli/manual/s3-temporary.md").read_text()
-    policy, script, output, block = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
+    policy, script, output = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
     s3.create_bucket(Bucket="lake")
     s3.put_object(Bucket="lake", Key="orders/1.csv")
     (tmp_path / "orders.json").write_text(policy)
@@ -210,10 +210,7 @@ def test_the_manual_on_temporary_credentials(gateway, s3, tmp_path, monkeypatch)
 
     writer = gateway.client(gateway.assume_role(Policy=policy.replace("s3:GetObject", "s3:PutO*")))
     writer.put_object_acl(Bucket="lake", Key="orders/1.csv", ACL="public-read")
-    assert gateway.raw("GET", "/lake/orders/1.csv", key=None).status == 200
-    runner(gateway, tmp_path)("sh", "-c", f"export AWS_ENDPOINT_URL={gateway.url}\n{block}")
     assert gateway.raw("GET", "/lake/orders/1.csv", key=None).status == 403
-    assert error_of(writer.put_object, Bucket="lake", Key="orders/2.csv", ACL="public-read") == (403, "AccessDenied")
 
 
 PAGE = b"""<!DOCTYPE html><script type="module">

@@ -36,6 +36,7 @@ def filled(request, swarm, s3, bucket) -> str:
         swarm.shoal("bucket", "create", bucket, "layout=fs")
         swarm.shoal("key", "allow", "main", bucket, "--owner")
         wait_for("the gateway has the right", lambda: bucket in [b["Name"] for b in s3.list_buckets()["Buckets"]])
+        s3.delete_public_access_block(Bucket=bucket)
     for key in KEYS:
         s3.put_object(Bucket=bucket, Key=key, Body=b"{}", ACL="public-read" if key == "by-acl" else "private")
     return bucket

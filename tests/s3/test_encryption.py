@@ -233,6 +233,7 @@ def test_other_encryption_is_refused(keyed: Any, safe: str) -> None:
 
 
 def test_a_form_and_a_website_use_sse_s3(keyed: Any, keyed_gateway: Gateway, safe: str) -> None:
+    keyed.delete_public_access_block(Bucket=safe)
     fields = {"x-amz-server-side-encryption": "AES256", "acl": "public-read"}
     form = keyed.generate_presigned_post(safe, "index.html", fields, [{name: fields[name]} for name in fields])
     assert post(keyed_gateway, safe, form["fields"], b"page").headers["x-amz-server-side-encryption"] == "AES256"
@@ -730,6 +731,7 @@ def test_sync_through_a_login_keeps_all_but_access(
     assert read(keyed, copy, "s3") == read(keyed, copy, "parts") == content(MIB)
     assert keyed.head_object(Bucket=copy, Key="parts")["ETag"] == etag
     assert keyed.head_object(Bucket=copy, Key="page")["ContentType"] == "text/css"
+    keyed.delete_public_access_block(Bucket=copy)
     assert error_of(keyed_gateway.client(None).get_object, Bucket=copy, Key="page") == (403, "AccessDenied")
     tags = [{"Key": "a", "Value": "c"}]
     keyed.put_object_tagging(Bucket=safe, Key="page", Tagging={"TagSet": tags})

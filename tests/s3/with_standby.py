@@ -234,11 +234,16 @@ def test_a_restore_removes_no_policy(sites: Sites) -> None:
 
 def test_a_merge_makes_no_conflict_public(sites: Sites) -> None:
     sites.s3.create_bucket(Bucket="docs")
+    sites.s3.delete_public_access_block(Bucket="docs")
     for key in "open", "closed":
         sites.s3.put_object(Bucket="docs", Key=key, Body=key, ACL="public-read")
     sites.first.shoal("backup", "backup")
     sites.second.shoal("put", "-", "docs/closed", stdin=b"newer")
     conflict = re.search(r"docs/closed.conflict-\w+", sites.second.shoal("restore", "--merge", "backup"))[0]
+    lifter = sites.second.new_key("lifter")
+    sites.second.shoal("key", "allow", "--owner", "lifter", "docs")
+    assert sites.far.raw("GET", "/docs/open", key=None).status == 403
+    sites.far.client(lifter).delete_public_access_block(Bucket="docs")
     wait_for("the saved ACL", lambda: sites.far.raw("GET", "/docs/open", key=None).status == 200)
     assert sites.far.raw("GET", f"/{conflict}", key=None).status == 403
     assert sites.second.shoal("cat", conflict) == "closed"

@@ -585,6 +585,19 @@ class S3Keys(Case):
         self.expect(401, user.send("GET /api/session"))
         self.expect(401, web.nobody.open(shared))
 
+    def test_rights_do_not_pass_on_with_a_name(self) -> None:
+        s3_login("heir", create_buckets=True).ok("POST /api/buckets", name="estate")
+        admin.ok("DELETE /api/s3-keys", name="heir")
+        heir = s3_login("heir", create_buckets=True)
+        self.expect(403, heir.send("GET /api/files", {"prefix": "estate/"}))
+
+        guest = s3_login("guest", bucket="estate")
+        guest.ok("GET /api/files", prefix="estate/")
+        admin.ok("DELETE /api/buckets", name="estate")
+        heir.ok("POST /api/buckets", name="estate")
+        heir.ok("GET /api/files", prefix="estate/")
+        self.expect(403, guest.send("GET /api/files", {"prefix": "estate/"}))
+
     def test_a_rotation_ends_sessions_and_share_links(self) -> None:
         admin.ok("POST /api/buckets", name="rotated")
         user = s3_login("rotated", bucket="rotated")
@@ -976,6 +989,7 @@ class Files(Case):
             self.expect(404, admin.send("DELETE /api/buckets", {"name": name}))
         self.assertNotIn("bucket/leaving/", shoal("kv", "ls", "s3-system/config"))
         admin.ok("POST /api/buckets", name="leaving")
+        admin.ok("PATCH /api/s3-keys", name="uploader", rights={"leaving": "read"})
         send_to_gateway("uploader", "GET", "leaving?uploads=", "-o", str(WORK / "uploads"))
         self.assertNotIn("<Upload>", (WORK / "uploads").read_text())
         admin.ok("DELETE /api/s3-keys", name="uploader")

@@ -20,6 +20,10 @@ bool s3_rules_print(struct shoal *shoal, const struct shoal_bucket *bucket, stru
     return is_known;
 }
 
+void s3_rules_convert_old(struct shoal *shoal) {
+    (void)shoal;
+}
+
 int s3_rules_check(struct shoal *shoal, const char *bucket, struct bucket_rule_settings wanted, bool is_confirmed) {
     (void)shoal, (void)wanted, (void)is_confirmed;
     cli_error("bucket %s: public= and expire= need a program that is built with the S3 gateway", bucket);

@@ -1,13 +1,17 @@
-/* Creates the access keys and the buckets that the settings of 'shoal serve' declare. */
+/* Creates the access keys and the buckets that the settings of 'shoal serve' declare, and ends those that they
+ * no longer do. */
 #include "cli/cmd/serve/declared.h"
 
 #include <string.h>
 
 #include "cli/bucket/review.h"
+#include "cli/gateways/s3/auth/declarations.h"
+#include "cli/gateways/s3/auth/upgrade.h"
 #include "cli/gateways/s3/buckets/rule_change.h"
 #include "cli/cmd/serve/key_list_internal.h"
 #include "cli/term/connect.h"
 #include "cli/term/member_args.h"
+#include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 
@@ -87,8 +91,27 @@ int serve_declared_check(struct serve_declared *d) {
     return read_buckets(d);
 }
 
+/* A node that joins a full swarm must still start. */
+static int report_unless_full(const char *action, int rc) {
+    if (rc == SHOAL_ERR_NO_SPACE) {
+        cli_warning_for("serve", "cannot %s: %s; restart when there is space", action, err_text(rc));
+        return CLI_DONE;
+    }
+    if (rc != 0) {
+        cli_error("serve: cannot %s: %s", action, err_text(rc));
+    }
+    return cli_exit_of(rc);
+}
+
+static int record(struct shoal *shoal, const struct serve_declared *d, const char *subject) {
+    CHECK(json_object_set_new(d->subjects, subject, json_true()) == 0);
+    return report_unless_full("record this member's declarations", s3_declare(shoal, subject));
+}
+
 /* A new secret replaces the stored one: an operator who changes it expects the old one to stop working for good. */
-static int declare_key(struct shoal *shoal, struct s3_key_import import, struct s3_key_imported *out) {
+static int declare_key(struct shoal *shoal, const struct serve_declared *d, struct s3_key_import import,
+                       struct s3_key_imported *out) {
+    TRY(record(shoal, d, http_arena_printf(&d->settings->arena, S3_DECLARED_KEY "%s", import.access_key)));
     import.creator = S3_KEY_DECLARER;
     import.replaces = import.once = true;
     const int rc = s3_key_import(shoal, &import, out);
@@ -97,8 +120,11 @@ static int declare_key(struct shoal *shoal, struct s3_key_import import, struct 
     } else if (out->retired) {
         cli_warning_for("serve",
                         "ignoring the declared key %s, whose secret was replaced or removed; "
-                        "delete it from the settings, or declare the current secret or a new one",
+                        "declare the current secret or a new one, or delete it from the settings to end the key",
                         import.access_key);
+    } else if (out->is_disowned) {
+        cli_note("the key %s has only its declared rights now; it owns no bucket, and no ACL or policy grants it any",
+                 import.access_key);
     } else if (out->keeps_other_rules) {
         cli_warning_for("serve",
                         "the key %s has other rules than the declared ones, which seem outdated; "
@@ -130,10 +156,34 @@ static int update_row(struct shoal *shoal, const char *name, const char *value, 
     return cli_report_last(rc == SHOAL_ERR_NO_SPACE ? 0 : rc);
 }
 
+static int find_if_new(struct shoal *shoal, const char *name, bool *ret_is_new) {
+    const struct shoal_bucket *bucket;
+    struct shoal_op *op = shoal_bucket_head(shoal, name);
+    int status = shoal_bucket_next(op, &bucket);
+    if (status == SHOAL_ERR_NO_BUCKET) { /* Commands may have stored files without a record. */
+        shoal_op_free(op);
+        op = shoal_bucket_list(shoal, name);
+        status = shoal_bucket_next(op, &bucket);
+    }
+    *ret_is_new = status != 0 || !s3_bucket_is_visible(bucket);
+    return cli_end_lookup(op, status);
+}
+
+/* The deletion of a bucket takes the rights on it. They return only if this start creates the bucket again. */
+static int mark_missing_buckets(struct shoal *shoal, const struct s3_key_grants *grants) {
+    for (struct s3_key_change *grant = grants->items; grant < grants->items + grants->count; grant++) {
+        if (strcmp(grant->bucket, S3_ALL_BUCKETS) != 0) {
+            TRY(find_if_new(shoal, grant->bucket, &grant->renews));
+        }
+    }
+    return CLI_DONE;
+}
+
 /* Grants apply if they are new to the swarm, or differ from those of this node's last start. Outdated settings thus
  * change nothing, but an operator can return to earlier grants. */
-static int declare_granted_key(struct shoal *shoal, struct http_arena *arena, uint32_t node,
+static int declare_granted_key(struct shoal *shoal, const struct serve_declared *d, uint32_t node,
                                const struct serve_key *key, struct s3_key_imported *out) {
+    struct http_arena *arena = &d->settings->arena;
     const char *grants = key->grants.text;
     char digits[HEX_SIZE(DIGEST_SIZE)];
     struct digest digest;
@@ -149,16 +199,15 @@ static int declare_granted_key(struct shoal *shoal, struct http_arena *arena, ui
                                          .secret_key = key->secret_key,
                                          .grants = &key->grants,
                                          .regrants = in_swarm == ROW_MISSING || on_node == ROW_DIFFERENT};
-    TRY(declare_key(shoal, import, out));
+    TRY(mark_missing_buckets(shoal, &key->grants));
+    TRY(declare_key(shoal, d, import, out));
     if (out->retired) {
         return CLI_DONE;
     }
     if (out->created && (in_swarm != ROW_MISSING || on_node != ROW_MISSING)) {
-        cli_warning_for(
-            "serve",
-            "the removed key %s is back, because it is declared with a new secret; if it was revoked, delete "
-            "it from the settings, and run 'shoal key rm' again",
-            key->access_key);
+        cli_warning_for("serve",
+                        "the removed key %s is back, because it is declared; to end it, delete it from the settings",
+                        key->access_key);
     }
     TRY(update_row(shoal, applied_row, grants, in_swarm));
     return update_row(shoal, node_row, grants, on_node);
@@ -178,19 +227,6 @@ static int declare_bucket(struct shoal *shoal, const char *name, const char *own
     rc = shoal_finish(
         shoal_bucket_create(shoal, name, SHOAL_OPTIONS(shoal_bucket_options, .owner = owner, .adopt = true)));
     return cli_report_last(rc == SHOAL_ERR_EXISTS ? 0 : rc);
-}
-
-static int find_if_new(struct shoal *shoal, const char *name, bool *ret_is_new) {
-    const struct shoal_bucket *bucket;
-    struct shoal_op *op = shoal_bucket_head(shoal, name);
-    int status = shoal_bucket_next(op, &bucket);
-    if (status == SHOAL_ERR_NO_BUCKET) { /* Commands may have stored files without a record. */
-        shoal_op_free(op);
-        op = shoal_bucket_list(shoal, name);
-        status = shoal_bucket_next(op, &bucket);
-    }
-    *ret_is_new = status != 0 || !s3_bucket_is_visible(bucket);
-    return cli_end_lookup(op, status);
 }
 
 static bool is_unused(struct shoal *shoal, const char *name) {
@@ -225,6 +261,15 @@ static void declare_rules(struct shoal *shoal, const struct serve_declared *d, c
     s3_rule_change_release(&change);
 }
 
+static int record_publication(struct shoal *shoal, const struct serve_declared *d, const char *name) {
+    const struct shoal_bucket *bucket;
+    struct shoal_op *op = shoal_bucket_head(shoal, name);
+    const int status = shoal_bucket_next(op, &bucket);
+    const uint64_t created_ms = status == 0 ? bucket->record.created_ms : 0;
+    TRY(cli_end_lookup(op, status));
+    return record(shoal, d, http_arena_printf(&d->settings->arena, S3_DECLARED_PUBLIC "%s %" PRIu64, name, created_ms));
+}
+
 static int declare_listed_bucket(struct shoal *shoal, const struct serve_declared *d, const struct serve_bucket *bucket,
                                  const char *owner) {
     bool is_new;
@@ -241,6 +286,9 @@ static int declare_listed_bucket(struct shoal *shoal, const struct serve_declare
     }
 
     TRY(declare_bucket(shoal, bucket->name, owner));
+    if (bucket->rules.is_public) {
+        TRY(record_publication(shoal, d, bucket->name));
+    }
     declare_rules(shoal, d, bucket, is_new || (mark != ROW_MISSING && is_unused(shoal, bucket->name)));
     if (is_new || mark != ROW_MISSING) {
         (void)shoal_finish(shoal_kv_remove(shoal, S3_CONFIG_SPACE, row, NULL));
@@ -256,65 +304,70 @@ static int find_own_number(struct shoal *shoal, const struct cli_args *args, uin
     return exit_code;
 }
 
-/* A key that was once the main one owns the buckets of that time. */
-static void warn_of_owned_buckets(struct shoal *shoal, const char *name) {
-    const struct shoal_bucket *bucket;
-    struct shoal_op *op = shoal_bucket_list(shoal, NULL);
-    while (shoal_bucket_next(op, &bucket) == 0) {
-        if (bucket->record.owner && strcmp(bucket->record.owner, name) == 0) {
-            cli_warning_for("serve",
-                            "the key %s owns the bucket %s, and keeps all rights there; "
-                            "limit them with 'shoal key deny'",
-                            name, bucket->name);
-        }
-    }
-    shoal_op_free(op);
-}
-
-/* An application does not own its buckets, because an owner's rights would outlast its grants. */
-static int declare_applications(struct shoal *shoal, const struct serve_declared *d, const char *owner) {
+/* All keys come before the buckets, because mark_missing_buckets must see which of those are missing. */
+static int declare_applications(struct shoal *shoal, const struct serve_declared *d, json_t *buckets) {
     uint32_t node;
     TRY(find_own_number(shoal, d->args, &node));
     for (const struct serve_key *key = d->keys; key; key = key->next) {
         struct s3_key_imported imported;
-        TRY(declare_granted_key(shoal, &d->settings->arena, node, key, &imported));
-        if (imported.changed) {
-            warn_of_owned_buckets(shoal, imported.name);
-        }
+        TRY(declare_granted_key(shoal, d, node, key, &imported));
         for (size_t i = 0; !imported.retired && i < key->grants.count; i++) {
-            const char *bucket = key->grants.items[i].bucket;
-            if (strcmp(bucket, S3_ALL_BUCKETS) != 0) {
-                TRY(declare_bucket(shoal, bucket, owner));
-            }
+            CHECK(json_object_set_new(buckets, key->grants.items[i].bucket, json_true()) == 0);
         }
     }
+    (void)json_object_del(buckets, S3_ALL_BUCKETS);
     return CLI_DONE;
 }
 
-static int declare_all(struct shoal *shoal, const struct serve_declared *d) {
-    struct serve_settings *settings = d->settings;
-    struct s3_key_imported key = {0};
-    if (settings->access_key || d->keys) {
-        TRY(access_review_detect_loss(shoal));
+static int declare_keys(struct shoal *shoal, const struct serve_declared *d, json_t *buckets,
+                        struct s3_key_imported *ret_main) {
+    const struct serve_settings *settings = d->settings;
+    if (!settings->access_key && !d->keys) {
+        return CLI_DONE;
     }
+    TRY(access_review_detect_loss(shoal));
     if (settings->access_key) {
         const struct s3_key_import import = {
             .access_key = settings->access_key, .secret_key = settings->secret_key, .rights = S3_RIGHTS_ALL};
-        TRY(declare_key(shoal, import, &key));
+        TRY(declare_key(shoal, d, import, ret_main));
     }
-    for (const struct serve_bucket *bucket = d->buckets; bucket; bucket = bucket->next) {
-        TRY(declare_listed_bucket(shoal, d, bucket, key.name));
-    }
-    if (d->keys) {
-        TRY(declare_applications(shoal, d, key.name));
-    }
-    return CLI_DONE;
+    return d->keys ? declare_applications(shoal, d, buckets) : CLI_DONE;
 }
 
-int serve_declared_apply(const struct serve_declared *d) {
+static int end_others(struct shoal *shoal, const struct serve_declared *d) {
+    bool waits;
+    TRY(report_unless_full("withdraw this member's earlier declarations", s3_withdraw_others(shoal, d->subjects)));
+    TRY(report_unless_full("end the undeclared keys", s3_end_undeclared(shoal, &waits)));
+    if (waits) {
+        cli_note("a key or a public bucket that is no longer declared ends when all members are upgraded");
+    }
+    return report_unless_full("adopt the keys of the previous release", s3_adopt_unrecorded(shoal, &waits));
+}
+
+/* An application does not own its buckets, because an owner's rights would outlast its grants. */
+static int declare_all(struct shoal *shoal, const struct serve_declared *d, json_t *granted_buckets) {
+    struct s3_key_imported owner = {0};
+    const char *name;
+    json_t *value;
+    TRY(report_unless_full("upgrade the S3 configuration", s3_upgrade_run(shoal)));
+    TRY(declare_keys(shoal, d, granted_buckets, &owner));
+    for (const struct serve_bucket *bucket = d->buckets; bucket; bucket = bucket->next) {
+        TRY(declare_listed_bucket(shoal, d, bucket, owner.id));
+    }
+    json_object_foreach(granted_buckets, name, value) {
+        TRY(declare_bucket(shoal, name, owner.id));
+    }
+    return end_others(shoal, d);
+}
+
+int serve_declared_apply(struct serve_declared *d) {
     struct shoal *shoal;
     TRY(cli_connect(d->args, NULL, -1, &shoal));
-    const int exit_code = declare_all(shoal, d);
+    json_t *granted_buckets = json_object();
+    d->subjects = json_object();
+    const int exit_code = declare_all(shoal, d, granted_buckets);
+    json_decref(d->subjects);
+    json_decref(granted_buckets);
     shoal_close(shoal);
     return exit_code;
 }

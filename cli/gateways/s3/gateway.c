@@ -12,6 +12,7 @@
 #include "cli/gateways/s3/buckets/lifecycle_worker.h"
 #include "cli/gateways/s3/call_internal.h"
 #include "cli/gateways/s3/events/notifier.h"
+#include "cli/gateways/s3/upkeep.h"
 #include "cli/proc/notify.h"
 #include "cli/term/command.h"
 #include "cli/term/logs.h"
@@ -164,8 +165,11 @@ static int serve(struct s3_gateway *g) {
         notifier = s3_notifier_open(first->shoal, first->loop, g->shared.delivery);
     }
 
+    struct s3_upkeep *upkeep = s3_upkeep_start(first->shoal);
+
     const int exit_code = run_threads(g);
 
+    s3_upkeep_stop(upkeep);
     s3_notifier_close(notifier);
     s3_delivery_close(g->shared.delivery);
     s3_lifecycle_worker_close(lifecycle);

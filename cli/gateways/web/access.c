@@ -227,7 +227,7 @@ static void read_rights(struct web_request *r, struct s3_key_change *out) {
     }
 }
 
-void web_route_create_s3_key(struct web_request *r) {
+static void create_s3_key(struct web_request *r, bool needs_id) {
     const char *name = s3_key_name(r);
     const char *creator = "local dashboard user";
 
@@ -237,6 +237,9 @@ void web_route_create_s3_key(struct web_request *r) {
     struct s3_key_change change = {.allows = true, .creates_buckets = web_flag(r, "create_buckets")};
     struct s3_key key;
     s3_key_generate(name, &key);
+    if (needs_id) {
+        s3_key_derive_id(&key);
+    }
     read_rights(r, &change);
     s3_key_apply(&key, &change);
 
@@ -250,6 +253,21 @@ void web_route_create_s3_key(struct web_request *r) {
     }
     free(json);
     s3_key_release(&key);
+}
+
+static void holder_found(struct web_request *r) {
+    const struct shoal_key *row;
+    const int rc = shoal_key_next(r->op, &row);
+    if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
+        create_s3_key(r, rc == 0);
+    }
+}
+
+void web_route_create_s3_key(struct web_request *r) {
+    const char *name = s3_key_name(r);
+    if (!r->over) {
+        web_follow(r, s3_key_find_holder(r->shoal, name), holder_found);
+    }
 }
 
 /* Returns the text for the audit event. */

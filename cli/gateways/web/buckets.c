@@ -2,6 +2,7 @@
 #include "cli/bucket/description.h"
 #include "cli/bucket/text.h"
 #include "cli/bucket/warnings.h"
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/buckets/effects.h"
 #include "cli/gateways/s3/buckets/rule_change.h"
 #include "cli/term/fs_call.h"
@@ -128,8 +129,8 @@ void web_route_buckets(struct web_request *r) {
 void web_route_create_bucket(struct web_request *r) {
     const char *name = bucket_name(r);
     if (!r->over) {
-        web_finish(r, shoal_bucket_create(r->shoal, name,
-                                          SHOAL_OPTIONS(shoal_bucket_options, .owner = r->s3 ? r->user->name : NULL)));
+        web_finish(r,
+                   shoal_bucket_create(r->shoal, name, SHOAL_OPTIONS(shoal_bucket_options, .owner = web_s3_owner(r))));
     }
 }
 
@@ -366,7 +367,13 @@ void web_route_set_bucket(struct web_request *r) {
 /* ---- removal ---------------------------------------------------------------------------------------------------- */
 
 /* These are the steps of 'shoal bucket rm': removed_bucket_found -> removed_layout_found -> [record_deleted] ->
- * upload_found, for each upload -> settings_removed -> rules_removed. */
+ * grants_swept -> upload_found, for each upload -> settings_removed -> rules_removed. */
+struct web_bucket_removal {
+    struct shoal_bucket bucket; /* It is first, so that most steps take the state as a bucket. */
+    struct s3_grant_sweep grants;
+    bool may_leave_grants;
+};
+
 static void rules_removed(struct web_request *r) {
     if (shoal_wait(r->op) != SHOAL_PENDING) {
         web_send(r);
@@ -406,17 +413,41 @@ static void find_upload(struct web_request *r) {
                upload_found);
 }
 
+static void grants_swept(struct web_request *r) {
+    struct web_bucket_removal *removal = r->state;
+    const int rc = s3_grant_sweep_step(&removal->grants, r->op);
+    if (rc == 0) {
+        web_follow(r, removal->grants.next, grants_swept);
+    } else if (web_has_result(r, rc)) {
+        removal->may_leave_grants = false;
+        find_upload(r);
+    }
+}
+
+static void sweep_grants(struct web_request *r) {
+    web_follow(r, s3_grant_sweep_start(&((struct web_bucket_removal *)r->state)->grants), grants_swept);
+}
+
+static void finish_sweep(struct web_request *r) {
+    const struct web_bucket_removal *removal = r->state;
+    if (removal->may_leave_grants) {
+        s3_grant_sweep_detach(&removal->grants);
+    }
+}
+
 static void record_deleted(struct web_request *r) {
     const int rc = shoal_wait(r->op);
     if (rc == SHOAL_ERR_IN_USE) {
         web_fail(r, rc, "the bucket has snapshots or new files; remove them first, and see 'shoal snapshot ls'");
     } else if (web_has_result(r, rc)) {
-        find_upload(r);
+        sweep_grants(r);
     }
 }
 
 static void removed_layout_found(struct web_request *r) {
-    const struct shoal_bucket *bucket = r->state;
+    struct web_bucket_removal *removal = r->state;
+    const struct shoal_bucket *bucket = &removal->bucket;
+    s3_grant_sweep_init(&removal->grants, r->service->shoal, bucket->name, bucket->record.created_ms);
     const struct shoal_bucket_options *same_record =
         SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = bucket->record.created_ms);
     int layout;
@@ -431,9 +462,11 @@ static void removed_layout_found(struct web_request *r) {
                  "permanently with 'shoal rm -r --now %s/'",
                  bucket->name);
     } else if (bucket->record.created_ms != 0) {
+        removal->may_leave_grants = true;
+        r->release = finish_sweep;
         web_follow(r, shoal_bucket_delete(r->shoal, bucket->name, same_record), record_deleted);
     } else {
-        find_upload(r);
+        sweep_grants(r);
     }
 }
 
@@ -446,7 +479,7 @@ static void removed_bucket_found(struct web_request *r) {
 
 void web_route_remove_bucket(struct web_request *r) {
     const char *name = bucket_name(r);
-    (void)web_new_state(r, sizeof(struct shoal_bucket));
+    (void)web_new_state(r, sizeof(struct web_bucket_removal));
     if (!r->over) {
         web_follow(r, shoal_bucket_list(r->shoal, name), removed_bucket_found);
     }

@@ -92,7 +92,7 @@ bool web_is_s3_subject(const char *subject) {
 
 static bool may_write_anywhere(const struct s3_key *key) {
     for (size_t i = 0; i < key->rule_count; i++) {
-        if (key->rules[i].allowed & S3_RIGHT_WRITE) {
+        if (key->rules[i].allowed & (S3_RIGHT_WRITE | S3_RIGHT_OWNER)) {
             return true;
         }
     }
@@ -106,6 +106,7 @@ static bool take_key(struct web_request *r, const struct shoal_key *row, struct 
     const bool same = is_decoded && strcmp(web_s3_subject(r, &key), r->subject) == 0;
 
     memcpy(out->name, key.name, sizeof(key.name));
+    memcpy(out->id, key.id, sizeof(key.id));
     out->creates_buckets = key.creates_buckets;
     out->rule_count = key.rule_count;
     out->rules = http_arena_alloc(&r->arena, (key.rule_count + 1) * sizeof(*key.rules));
@@ -158,7 +159,11 @@ static bool has_rights(const struct s3_key *key, const char *bucket, bool owns, 
 }
 
 static bool is_owner(const struct web_s3_user *u, const struct shoal_bucket *bucket) {
-    return bucket->record.owner && strcmp(bucket->record.owner, u->key.name) == 0;
+    return bucket->record.owner && strcmp(bucket->record.owner, s3_key_id(&u->key)) == 0;
+}
+
+const char *web_s3_owner(const struct web_request *r) {
+    return r->s3 ? s3_key_id(&r->s3->key) : NULL;
 }
 
 struct shoal_op *web_s3_list(struct web_request *r, const char *prefix, struct shoal_list_options *options) {

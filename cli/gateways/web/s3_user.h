@@ -28,4 +28,7 @@ bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry
 /* Whether the list of buckets may show this one. It clears the counts unless the user may read all of the bucket. */
 bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket);
 
+/* The owner of a bucket that the user creates, or NULL. */
+const char *web_s3_owner(const struct web_request *r);
+
 #endif

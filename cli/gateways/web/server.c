@@ -1,4 +1,5 @@
 /* Starts the dashboard, runs its event loop, and lets requests finish before it stops. */
+#include "cli/gateways/s3/upkeep.h"
 #include "cli/gateways/web/server.h"
 
 #include <signal.h>
@@ -67,10 +68,12 @@ static void serve(struct web_server *w, const struct web_options *options) {
     CHECK(uv_timer_init(&w->loop, &w->timer) == 0);
     w->timer.data = w;
     CHECK(uv_timer_start(&w->timer, timer_due, SWEEP_MS, SWEEP_MS) == 0);
+    struct s3_upkeep *upkeep = s3_upkeep_start(service->shoal);
 
     announce(w, options->http.cert_path != NULL);
     (void)uv_run(&w->loop, UV_RUN_DEFAULT);
 
+    s3_upkeep_stop(upkeep);
     http_server_close(w->http);
     web_scraper_free(service->scraper);
     web_monitor_close(service->monitor);

@@ -130,12 +130,17 @@ TEST(acls_grant_only_their_permissions) {
     struct s3_bucket *b = new_bucket();
     (void)state;
     b->acl = "*keys=1 bob=2";
+    assert_false(s3_allows(&anonymous, b, S3_GET_OBJECT, "k", &object) || allows(&alice, b, S3_LIST_BUCKET, NULL));
+    b->documents[S3_SETTING_PUBLIC_ACLS] = S3_PUBLIC_ACLS_DOCUMENT;
     assert_true(allows(&alice, b, S3_LIST_BUCKET, NULL) && !allows(NULL, b, S3_LIST_BUCKET, NULL));
     assert_true(allows(&bob, b, S3_PUT_OBJECT, "k") && !allows(&alice, b, S3_PUT_OBJECT, "k"));
     assert_false(allows(&bob, b, S3_GET_OBJECT, "k") || allows(&bob, b, S3_DELETE_OBJECT_VERSION, "k"));
     assert_true(s3_allows(&anonymous, b, S3_GET_OBJECT, "k", &object));
     assert_false(s3_allows(&anonymous, b, S3_GET_OBJECT_TAGGING, "k", &object));
-    b->ignores_public_acls = true;
+    assert_int_equal(apply(b, S3_SETTING_PUBLIC_ACCESS,
+                           "<PublicAccessBlockConfiguration>@</PublicAccessBlockConfiguration>",
+                           "<IgnorePublicAcls>true</IgnorePublicAcls>"),
+                     S3_OK);
     assert_false(s3_allows(&anonymous, b, S3_GET_OBJECT, "k", &object) || allows(&alice, b, S3_LIST_BUCKET, NULL));
     assert_true(s3_allows(&by_alice, b, S3_PUT_OBJECT_ACL, "k", &object));
     b->ownership = S3_BUCKET_OWNER_ENFORCED;

@@ -122,7 +122,8 @@ static void check_access(struct s3_request *r) {
         s3_failf(r, S3_NotImplemented, S3_NO_MINIO_ADMIN " No bucket is named minio.");
     } else if (!r->settings && r->bucket && r->route->operation != S3_OP_CreateBucket) {
         s3_fail(r, S3_NoSuchBucket);
-    } else if (r->settings && expected_owner && strcmp(expected_owner, r->settings->record.owner) != 0) {
+    } else if (r->settings && expected_owner &&
+               strcmp(expected_owner, s3_user_name(r, r->settings->record.owner)) != 0) {
         s3_failf(r, S3_AccessDenied, "The bucket does not have the expected owner.");
     } else if (r->route->action != S3_ACTION_NONE && !allows(r, r->route->action)) {
         s3_failf(r, S3_AccessDenied, "Access Denied: %s may not perform s3:%s here%s.",

@@ -59,12 +59,30 @@ static bool covers(const char *outer_bucket, const char *outer_prefix, const cha
            (strcmp(outer_bucket, bucket) == 0 && strncmp(name, outer_prefix, strlen(outer_prefix)) == 0);
 }
 
+static bool is_creation_of(const struct s3_key_rule *rule, const char *bucket) {
+    return strcmp(rule->bucket, S3_NEW_BUCKET) == 0 && strcmp(rule->prefix, bucket) == 0;
+}
+
+static void drop_empty_rules(struct s3_key *key) {
+    size_t kept = 0;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        const struct s3_key_rule rule = key->rules[i];
+        if ((rule.allowed | rule.denied) == 0) {
+            free(rule.bucket);
+            free(rule.prefix);
+        } else {
+            key->rules[kept++] = rule;
+        }
+    }
+    key->rule_count = kept;
+}
+
 void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights, bool allows) {
     unsigned allowed = allows ? rights : 0, denied = allows ? 0 : rights;
     size_t kept = 0;
     for (size_t i = 0; i < key->rule_count; i++) {
         struct s3_key_rule rule = key->rules[i];
-        if (covers(bucket, prefix, rule.bucket, rule.prefix)) {
+        if (covers(bucket, prefix, rule.bucket, rule.prefix) || is_creation_of(&rule, bucket)) {
             rule.allowed &= ~rights;
             rule.denied &= ~rights;
         }
@@ -83,20 +101,60 @@ void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefi
 }
 
 void s3_key_set_rule(struct s3_key *key, const char *bucket, const char *prefix, unsigned allowed, unsigned denied) {
-    size_t kept = 0;
     for (size_t i = 0; i < key->rule_count; i++) {
-        const struct s3_key_rule rule = key->rules[i];
-        if (strcmp(bucket, rule.bucket) == 0 && strcmp(prefix, rule.prefix) == 0) {
-            free(rule.bucket);
-            free(rule.prefix);
-        } else {
-            key->rules[kept++] = rule;
+        struct s3_key_rule *rule = &key->rules[i];
+        const bool is_same = strcmp(bucket, rule->bucket) == 0 && strcmp(prefix, rule->prefix) == 0;
+        if (is_same || (prefix[0] == '\0' && is_creation_of(rule, bucket))) {
+            rule->allowed = rule->denied = 0;
         }
     }
-    key->rule_count = kept;
-    if ((allowed | denied) != 0) {
-        append_rule(key, bucket, prefix, allowed, denied);
+    append_rule(key, bucket, prefix, allowed, denied);
+    drop_empty_rules(key);
+}
+
+bool s3_key_fill_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights) {
+    unsigned allowed = 0, denied = 0;
+    for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
+        if (s3_key_verdict(key, bucket, prefix, right) == S3_UNDECIDED) {
+            allowed |= rights & right;
+        }
     }
+    if (allowed == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < key->rule_count; i++) {
+        const struct s3_key_rule *rule = &key->rules[i];
+        if (strcmp(rule->bucket, bucket) == 0 && strcmp(rule->prefix, prefix) == 0) {
+            allowed |= rule->allowed;
+            denied = rule->denied;
+        }
+    }
+    s3_key_set_rule(key, bucket, prefix, allowed, denied);
+    return true;
+}
+
+bool s3_key_leave_bucket(struct s3_key *key, const char *bucket) {
+    unsigned lost = 0;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        if (strcmp(key->rules[i].bucket, bucket) == 0) {
+            lost |= key->rules[i].allowed;
+            key->rules[i].allowed = 0;
+        }
+    }
+    drop_empty_rules(key);
+    if ((lost & S3_RIGHT_OWNER) && key->rule_count < S3_KEY_RULES_MAX) {
+        s3_key_set_rule(key, S3_NEW_BUCKET, bucket, S3_RIGHT_OWNER, 0);
+    }
+    return lost != 0;
+}
+
+bool s3_key_may_create_again(const struct s3_key *key, const char *bucket) {
+    for (size_t i = 0; i < key->rule_count; i++) {
+        if (is_creation_of(&key->rules[i], bucket)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right) {
@@ -151,14 +209,18 @@ static bool decode_rule(json_t *json, struct s3_key *key) {
 
 static bool decode_key(json_t *root, struct s3_key *out) {
     json_t *rules = NULL;
-    const char *name, *access_key, *secret_key;
+    const char *name, *access_key, *secret_key, *id = "";
     json_int_t created_ms;
     int creates_buckets;
-    if (json_unpack(root, "{s:s,s:s,s:s,s:I,s:b,s:o!}", "name", &name, "access_key", &access_key, "secret_key",
-                    &secret_key, "created_ms", &created_ms, "create_buckets", &creates_buckets, "rules", &rules) != 0) {
+    if (json_unpack(root, "{s:s,s:s,s:s,s:I,s:b,s:o,s?s!}", "name", &name, "access_key", &access_key, "secret_key",
+                    &secret_key, "created_ms", &created_ms, "create_buckets", &creates_buckets, "rules", &rules, "id",
+                    &id) != 0) {
         return false;
     }
     if (!s3_user_is_valid(name) || !s3_access_key_is_valid(access_key) || !s3_secret_key_is_valid(secret_key)) {
+        return false;
+    }
+    if (id[0] != '\0' && !s3_user_is_valid(id)) {
         return false;
     }
     if (!json_is_array(rules) || json_array_size(rules) > S3_KEY_RULES_MAX) {
@@ -166,6 +228,7 @@ static bool decode_key(json_t *root, struct s3_key *out) {
     }
 
     memcpy(out->name, name, strlen(name));
+    memcpy(out->id, id, strlen(id));
     memcpy(out->access_key, access_key, strlen(access_key));
     memcpy(out->secret_key, secret_key, strlen(secret_key));
     out->created_ms = (uint64_t)created_ms;
@@ -197,6 +260,9 @@ char *s3_key_encode(const struct s3_key *key) {
     json_t *root = json_pack("{s:s,s:s,s:s,s:I,s:b,s:o}", "name", key->name, "access_key", key->access_key,
                              "secret_key", key->secret_key, "created_ms", (json_int_t)key->created_ms, "create_buckets",
                              (int)key->creates_buckets, "rules", rules);
+    if (key->id[0] != '\0') { /* A gateway that knows no IDs then ignores the key. */
+        rc |= json_object_set_new(root, "id", json_string(key->id));
+    }
     char *text = NULL;
     if (rc == 0) {
         text = json_dumps(root, JSON_COMPACT);

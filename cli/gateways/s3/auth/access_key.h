@@ -16,9 +16,12 @@
 #define S3_KEY_IMPORT_ROW "key-import"
 /* It is followed by a digest of credentials that 'shoal serve' has stored, found or replaced, and outlives the key. */
 #define S3_KEY_USED_ROW "key-used/"
+/* It is followed by a name, and outlives the key. It has the record of the name's last key, with a digest for the
+ * secret and only the denials; or it is empty if that key is unknown. */
+#define S3_KEY_HOLDER_ROW "key-holder/"
 #define S3_KEY_DECLARER "shoal serve" /* the creator of a declared key */
 
-#define S3_USER_MAX 64        /* bytes of a key's name, which is also its canonical user ID */
+#define S3_USER_MAX 64        /* bytes of a key's name or ID */
 #define S3_SWARM_USER "shoal" /* owns the buckets that no key has created */
 /* The least sizes are MinIO's. */
 #define S3_ACCESS_KEY_MIN 3
@@ -27,6 +30,7 @@
 #define S3_SECRET_KEY_MAX 128
 #define S3_KEY_RULES_MAX 200
 #define S3_ALL_BUCKETS "*"
+#define S3_NEW_BUCKET "" /* A rule on this lets the key create the bucket that its prefix names, and nothing else. */
 
 enum s3_right { S3_RIGHT_ANY = 0, S3_RIGHT_READ = 1, S3_RIGHT_WRITE = 2, S3_RIGHT_OWNER = 4, S3_RIGHTS_ALL = 7 };
 enum s3_decision { S3_UNDECIDED, S3_ALLOWED, S3_DENIED };
@@ -38,11 +42,17 @@ struct s3_key_rule {
 
 struct s3_key {
     char name[S3_USER_MAX + 1], access_key[S3_ACCESS_KEY_MAX + 1], secret_key[S3_SECRET_KEY_MAX + 1];
+    char id[S3_USER_MAX + 1]; /* empty for the first key of its name; see s3_key_id */
     uint64_t created_ms;
     bool creates_buckets;
     struct s3_key_rule *rules;
     size_t rule_count;
 };
+
+/* Owners, ACLs and policies are stored with this ID, so that no later key of the same name gets their rights. */
+static inline const char *s3_key_id(const struct s3_key *key) {
+    return key->id[0] != '\0' ? key->id : key->name;
+}
 
 /* Letters, digits, '.', '_', '@' and '-', beginning with a letter or a digit. */
 bool s3_user_is_valid(const char *name);
@@ -62,6 +72,12 @@ void s3_key_release(struct s3_key *key);
 void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights, bool allows);
 /* Replaces the rule with exactly this prefix, and no other. Without any rights it removes that rule. */
 void s3_key_set_rule(struct s3_key *key, const char *bucket, const char *prefix, unsigned allowed, unsigned denied);
+/* Allows those of the rights on which no rule decides, and leaves all other rules. Returns whether there are any. */
+bool s3_key_fill_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights);
+/* Removes the rights that rules give on this deleted bucket. A former owner may still create it again, and denials
+ * stay. Returns whether the key has changed. cli/python/shoal/buckets.py does the same. */
+bool s3_key_leave_bucket(struct s3_key *key, const char *bucket);
+bool s3_key_may_create_again(const struct s3_key *key, const char *bucket);
 /* The most specific rule that covers `name` and mentions the right decides. `key` is NULL for an anonymous client.
  * No client reads a job's copy of a file, which lacks the policy of its source. */
 enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right);

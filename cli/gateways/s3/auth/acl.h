@@ -1,6 +1,6 @@
 /* Access control lists. Pure.
  *
- * An ACL is stored as text: grants such as "alice=1 *all=1", each with a key's name or a group, and a permission as one
+ * An ACL is stored as text: grants such as "alice=1 *all=1", each with a key's ID or a group, and a permission as one
  * hexadecimal digit. The empty text is the private ACL, which grants the owner full control; "-" has no grants. */
 #ifndef SHOAL_S3_ACL_H
 #define SHOAL_S3_ACL_H

@@ -1,19 +1,22 @@
 /* Reads and replaces the ACLs of buckets and objects. */
 #include "cli/gateways/s3/auth/acl_request.h"
 #include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/auth/grantees.h"
+#include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/objects/object_lookup.h"
 #include "cli/gateways/s3/routes.h"
 
 static void send_acl(struct s3_request *r, const char *acl, const char *owner) {
     bool disabled = r->settings->ownership == S3_BUCKET_OWNER_ENFORCED || r->settings->key_policy;
-    s3_acl_write(s3_begin_xml(r, "AccessControlPolicy"), acl && !disabled ? acl : "", owner);
+    const char *shown = s3_acl_map_grantees(&r->arena, acl && !disabled ? acl : "", s3_config_user_name, r->config);
+    s3_acl_write(s3_begin_xml(r, "AccessControlPolicy"), shown, s3_user_name(r, owner));
     s3_send_xml(r, 200);
 }
 
 /* Returns the ACL in the headers or in the body, or NULL after responding with an error. */
 static const char *read_acl(struct s3_request *r, const char *owner) {
-    const struct s3_acl_owners owners = {owner, r->settings->record.owner};
+    const struct s3_acl_owners owners = {s3_user_name(r, owner), s3_user_name(r, r->settings->record.owner)};
     char *acl = s3_alloc(r, S3_ACL_TEXT_MAX);
     bool in_headers = s3_acl_in_headers(r->headers, r->header_count);
     struct s3_refusal why;
@@ -35,14 +38,14 @@ static const char *read_acl(struct s3_request *r, const char *owner) {
         if (!root) {
             return NULL;
         }
-        valid = s3_acl_from_xml(root, owner, acl, &why);
+        valid = s3_acl_from_xml(root, owners.resource, acl, &why);
     }
     if (!valid) {
         s3_fail_as(r, &why);
         return NULL;
     }
 
-    if (!s3_acl_is_acceptable(r, r->settings, acl)) {
+    if (!s3_acl_accept(r, r->settings, acl)) {
         return NULL;
     }
     return acl;

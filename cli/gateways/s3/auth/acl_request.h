@@ -10,7 +10,8 @@
 
 /* Reads the ACL of a new object from the headers. */
 bool s3_acl_from_request(struct s3_request *r, char out[S3_ACL_TEXT_MAX]);
-/* Checks that the grantees exist, and that the settings of the bucket allow this ACL. */
-bool s3_acl_is_acceptable(struct s3_request *r, const struct s3_bucket *bucket, const char *acl);
+/* Checks that the grantees exist, and that the settings of the bucket allow this ACL. Replaces the names of
+ * keys with their IDs. */
+bool s3_acl_accept(struct s3_request *r, const struct s3_bucket *bucket, char acl[S3_ACL_TEXT_MAX]);
 
 #endif

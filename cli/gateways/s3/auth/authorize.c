@@ -6,7 +6,7 @@
 #include "cli/gateways/s3/auth/session_policy.h"
 
 static bool is_caller(const struct s3_request *r, const char *user) {
-    return r->caller && strcmp(r->caller->name, user) == 0;
+    return r->caller && strcmp(s3_key_id(r->caller), user) == 0;
 }
 
 /* Owning the bucket gives every right that is not denied. */
@@ -36,8 +36,8 @@ static bool acl_allows(const struct s3_request *r, const struct s3_bucket *bucke
         }
         acl = object && object->acl ? object->acl : "";
     }
-    return s3_acl_permissions(acl, r->caller ? r->caller->name : NULL, !bucket->ignores_public_acls) &
-           action->permission;
+    const char *user = r->caller ? s3_key_id(r->caller) : NULL;
+    return s3_acl_permissions(acl, user, s3_bucket_obeys_public_acls(bucket)) & action->permission;
 }
 
 static bool caller_may(const struct s3_request *r, const struct s3_bucket *bucket, enum s3_action action,
@@ -131,7 +131,7 @@ const char *s3_new_object_owner(const struct s3_request *r) {
     if (!r->caller || given || key_verdict(r, bucket, r->key, S3_RIGHT_WRITE) == S3_ALLOWED) {
         return bucket->record.owner;
     }
-    return r->caller->name;
+    return s3_key_id(r->caller);
 }
 
 const char *s3_object_owner(const struct s3_bucket *bucket, const char *stored) {

@@ -7,7 +7,7 @@ static unsigned anonymous_permissions(const struct s3_bucket *bucket, const char
     if (!acl || bucket->ownership == S3_BUCKET_OWNER_ENFORCED) {
         return S3_PERMISSION_NONE;
     }
-    return s3_acl_permissions(acl, NULL, !bucket->ignores_public_acls);
+    return s3_acl_permissions(acl, NULL, s3_bucket_obeys_public_acls(bucket));
 }
 
 static bool policy_can_allow(const struct s3_bucket *bucket) {

@@ -1,19 +1,22 @@
 /* Generates, stores, removes and prints access keys. */
 #include "cli/gateways/s3/auth/key_admin.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "cli/gateways/http/encoding.h"
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
+#include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "node/system/entropy.h"
 
 #define UPPERCASE_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define NEW_ACCESS_KEY_SIZE 20
 #define NEW_SECRET_KEY_SIZE 40
-#define STORE_STEPS_MAX 7
+#define STORE_STEPS_MAX 9
+#define ID_SUFFIX_BYTES 5
 
 /* Rejection sampling keeps the characters uniform. */
 static void random_text(const char *alphabet, char *out, size_t size) {
@@ -77,6 +80,77 @@ void s3_key_used_row(const char *access_key, const char *secret_key, char out[S3
     hex_encode(digest.bytes, DIGEST_SIZE, stpcpy(out, S3_KEY_USED_ROW));
 }
 
+/* ---- the holders of a name -------------------------------------------------------------------------------------- */
+
+static void digest_credentials(const struct s3_key *key, char out[S3_SECRET_KEY_MAX + 1]) {
+    char row[S3_KEY_USED_ROW_SIZE];
+    s3_key_used_row(key->access_key, key->secret_key, row);
+    (void)snprintf(out, S3_SECRET_KEY_MAX + 1, "%s", row + strlen(S3_KEY_USED_ROW));
+}
+
+void s3_key_copy_denials(const struct s3_key *from, struct s3_key *to) {
+    for (size_t i = 0; i < from->rule_count; i++) {
+        const struct s3_key_rule *rule = &from->rules[i];
+        if (rule->denied != 0) {
+            s3_key_set_rights(to, rule->bucket, rule->prefix, rule->denied, false);
+        }
+    }
+}
+
+const char *s3_key_holder_text(struct http_arena *arena, const struct s3_key *key) {
+    struct s3_key holder = *key;
+    holder.rules = NULL;
+    holder.rule_count = 0;
+    digest_credentials(key, holder.secret_key);
+    s3_key_copy_denials(key, &holder);
+    char *record = s3_key_encode(&holder);
+    CHECK(record);
+    const char *text = http_arena_printf(arena, "%s", strlen(record) <= SHOAL_VALUE_MAX ? record : "");
+    free(record);
+    s3_key_release(&holder);
+    return text;
+}
+
+bool s3_key_was_holder(const struct s3_key *key, const struct s3_key *holder) {
+    char digits[S3_SECRET_KEY_MAX + 1];
+    digest_credentials(key, digits);
+    return strcmp(digits, holder->secret_key) == 0;
+}
+
+static void set_id(struct s3_key *key, const uint8_t suffix[ID_SUFFIX_BYTES]) {
+    char digits[HEX_SIZE(ID_SUFFIX_BYTES)];
+    hex_encode(suffix, ID_SUFFIX_BYTES, digits);
+    (void)snprintf(key->id, sizeof(key->id), "%.*s@%s", (int)(S3_USER_MAX - sizeof(digits)), key->name, digits);
+}
+
+void s3_key_renew_id(struct s3_key *key) {
+    uint8_t suffix[ID_SUFFIX_BYTES];
+    entropy_fill(suffix, sizeof(suffix));
+    set_id(key, suffix);
+}
+
+void s3_key_derive_id(struct s3_key *key) {
+    struct digest digest;
+    digest_of(key->access_key, strlen(key->access_key), &digest);
+    set_id(key, digest.bytes);
+}
+
+struct shoal_op *s3_key_find_holder(struct shoal *shoal, const char *name) {
+    char row[sizeof(S3_KEY_HOLDER_ROW) + S3_USER_MAX];
+    (void)snprintf(row, sizeof(row), S3_KEY_HOLDER_ROW "%s", name);
+    return shoal_kv_get(shoal, S3_CONFIG_SPACE, row, NULL);
+}
+
+int s3_key_reserve_name(struct shoal *shoal, const char *name, const char *holder) {
+    char row[sizeof(S3_KEY_HOLDER_ROW) + S3_USER_MAX];
+    (void)snprintf(row, sizeof(row), S3_KEY_HOLDER_ROW "%s", name);
+    const struct shoal_write_options *options = SHOAL_OPTIONS(shoal_write_options, .if_absent = true);
+    const int rc = shoal_finish(shoal_kv_put(shoal, S3_CONFIG_SPACE, row, holder, strlen(holder), options));
+    return rc == SHOAL_ERR_PRECONDITION ? 0 : rc;
+}
+
+/* ---- changes ---------------------------------------------------------------------------------------------------- */
+
 static const char *summarize(struct http_arena *arena, const struct s3_key_change *change) {
     if (change->summary) {
         return change->summary;
@@ -138,6 +212,10 @@ static struct shoal_op *store(struct shoal *shoal, const struct s3_key *key, con
     if (change->retired_row[0] != '\0') {
         steps[count++] = put_step(&arena, change->retired_row, "", "");
     }
+    if (revision == 0) {
+        steps[count++] = put_step(&arena, S3_FORMAT_ROW, "", S3_FORMAT);
+    }
+    steps[count++] = put_step(&arena, S3_KEY_HOLDER_ROW, key->name, s3_key_holder_text(&arena, key));
     steps[count++] = put_step(&arena, S3_KEY_ROW, key->name, record);
     steps[count++] = put_step(&arena, S3_KEY_CHANGE_ROW, key->name, summarize(&arena, change));
     if (revision == 0) {
@@ -206,7 +284,7 @@ static void put_rights(struct json_writer *writer, const char *key, unsigned rig
 
 void s3_key_print_json(struct json_writer *writer, const struct s3_key *key, const char *creator, bool with_secret) {
     json_open_object(writer, NULL);
-    JSON_PUT(writer, json_text("name", key->name),
+    JSON_PUT(writer, json_text("name", key->name), json_text("id", s3_key_id(key)),
              json_sized_text("access_key", key->access_key, strlen(key->access_key)),
              json_if(with_secret, json_sized_text("secret_key", key->secret_key, strlen(key->secret_key))),
              json_time("created", key->created_ms), json_text("created_by", creator),
@@ -215,8 +293,13 @@ void s3_key_print_json(struct json_writer *writer, const struct s3_key *key, con
     for (size_t i = 0; i < key->rule_count; i++) {
         const struct s3_key_rule *rule = &key->rules[i];
         json_open_object(writer, NULL);
-        JSON_PUT(writer, json_text("bucket", rule->bucket), json_text("prefix", rule->prefix));
-        put_rights(writer, "allow", rule->allowed);
+        if (strcmp(rule->bucket, S3_NEW_BUCKET) == 0) {
+            JSON_PUT(writer, json_text("bucket", rule->prefix), json_text("prefix", ""),
+                     json_texts("allow", (const char *const[]){"create"}, 1));
+        } else {
+            JSON_PUT(writer, json_text("bucket", rule->bucket), json_text("prefix", rule->prefix));
+            put_rights(writer, "allow", rule->allowed);
+        }
         put_rights(writer, "deny", rule->denied);
         json_close(writer);
     }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "cli/lib/shoal.h"
+#include "cli/gateways/http/arena.h"
 #include "cli/gateways/s3/auth/access_key.h"
 #include "cli/term/json.h"
 #include "crypto/digest.h"
@@ -23,11 +24,25 @@ bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], con
 /* Names the row that marks these credentials as used. */
 void s3_key_used_row(const char *access_key, const char *secret_key, char out[S3_KEY_USED_ROW_SIZE]);
 
+/* Reads S3_KEY_HOLDER_ROW. If it exists, a new key of this name needs an ID. */
+struct shoal_op *s3_key_find_holder(struct shoal *shoal, const char *name);
+/* Writes that row unless it exists. `holder` is empty, or from s3_key_holder_text. It blocks. */
+int s3_key_reserve_name(struct shoal *shoal, const char *name, const char *holder);
+const char *s3_key_holder_text(struct http_arena *arena, const struct s3_key *key);
+/* Whether the key has the credentials that the decoded row stands for. */
+bool s3_key_was_holder(const struct s3_key *key, const struct s3_key *holder);
+/* The first gives the key a random ID. The second gives one that is the same in a standby swarm that imports the key.
+ */
+void s3_key_renew_id(struct s3_key *key);
+void s3_key_derive_id(struct s3_key *key);
+void s3_key_copy_denials(const struct s3_key *from, struct s3_key *to);
+
 /* A change of rights, or the first rights of a new key. */
 struct s3_key_change {
     bool allows, creates_buckets;
     unsigned rights; /* 0: no rule changes */
     const char *bucket, *prefix;
+    bool renews;  /* for key_import.c: the bucket is missing, so this grant applies even if the others do not */
     bool rotates; /* only the secret changes */
     bool imports; /* for key_import.c: the change also requires that S3_KEY_IMPORT_ROW has this revision */
     uint64_t import_revision;

@@ -18,7 +18,8 @@ struct found_keys {
     struct s3_key key; /* the one with the access key */
     uint64_t revision; /* of that key; 0 if there is none */
     uint64_t import_revision;
-    bool name_is_taken;
+    bool name_is_taken, name_was_taken;
+    struct s3_key holder;                /* the last key of that name; zeros if it is unknown */
     char used_row[S3_KEY_USED_ROW_SIZE]; /* of the imported credentials */
     bool was_used;
 };
@@ -68,6 +69,11 @@ static void note_row(const struct shoal_key *row, const char *access_key, const 
         found->import_revision = row->revision;
     } else if (strcmp(row->key, found->used_row) == 0) {
         found->was_used = true;
+    } else if (http_starts_with(row->key, S3_KEY_HOLDER_ROW)) {
+        if (strcmp(row->key + strlen(S3_KEY_HOLDER_ROW), name) == 0 && row->value_size > 0) {
+            found->name_was_taken = true;
+            (void)s3_key_decode(row->value, row->value_size, &found->holder);
+        }
     } else if (http_starts_with(row->key, S3_KEY_ROW)) {
         found->name_is_taken |= strcmp(row->key + strlen(S3_KEY_ROW), name) == 0;
         if (s3_key_decode(row->value, row->value_size, &key) && strcmp(key.access_key, access_key) == 0) {
@@ -135,14 +141,65 @@ static bool replace_grants(struct s3_key *key, const struct s3_key_grants *grant
     for (size_t i = 0; i < grants->count; i++) {
         s3_key_apply(key, &grants->items[i]);
     }
-    for (size_t i = 0; i < old.rule_count; i++) {
-        if (old.rules[i].denied != 0) {
-            s3_key_set_rights(key, old.rules[i].bucket, old.rules[i].prefix, old.rules[i].denied, false);
-        }
-    }
+    s3_key_copy_denials(&old, key);
     const bool changed = !has_same_rules(key, &old);
     s3_key_release(&old);
     return changed;
+}
+
+static bool renew_grants(struct s3_key *key, const struct s3_key_grants *grants) {
+    bool changed = false;
+    for (size_t i = 0; i < grants->count; i++) {
+        const struct s3_key_change *grant = &grants->items[i];
+        if (grant->renews) {
+            changed |= s3_key_fill_rights(key, grant->bucket, grant->prefix, grant->rights);
+        }
+    }
+    return changed;
+}
+
+/* An owner has all rights without a rule, so a key that loses the rule must stop being the owner. */
+static int disown_if_demoted(struct shoal *shoal, const struct s3_key_grants *grants, struct s3_key *key,
+                             struct s3_key_imported *out) {
+    const struct shoal_bucket *bucket;
+    struct s3_key next = {0};
+    int rc = 0;
+    (void)replace_grants(&next, grants);
+    bool had_owner_rule = false;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        had_owner_rule |= (key->rules[i].allowed & S3_RIGHT_OWNER) != 0;
+    }
+    struct shoal_op *op = had_owner_rule ? shoal_bucket_list(shoal, NULL) : NULL;
+    while (op && !out->is_disowned && (rc = shoal_bucket_next(op, &bucket)) == 0) {
+        const bool had_rule = s3_key_verdict(key, bucket->name, "", S3_RIGHT_OWNER) == S3_ALLOWED ||
+                              s3_key_may_create_again(key, bucket->name);
+        out->is_disowned = had_rule && strcmp(bucket->record.owner, s3_key_id(key)) == 0 &&
+                           s3_key_verdict(&next, bucket->name, "", S3_RIGHT_OWNER) != S3_ALLOWED;
+    }
+    if (out->is_disowned) {
+        s3_key_renew_id(key);
+    }
+    rc = rc < 0 ? fail(out, rc, "%s", shoal_op_error(op)) : 0;
+    shoal_op_free(op);
+    s3_key_release(&next);
+    return rc;
+}
+
+/* The same credentials continue a removed key. So does any import if that key is unknown, because a copy of a bucket
+ * may arrive before its owner. */
+static void follow_holder(const struct s3_key_import *import, struct found_keys *found) {
+    struct s3_key *key = &found->key;
+    const struct s3_key *holder = &found->holder;
+    if (s3_key_was_holder(key, holder)) {
+        memcpy(key->id, holder->id, sizeof(key->id));
+        if (import->once) {
+            s3_key_copy_denials(holder, key);
+        }
+    } else if (strcmp(key->access_key, holder->access_key) == 0 || strcmp(key->access_key, key->name) == 0) {
+        s3_key_renew_id(key);
+    } else {
+        s3_key_derive_id(key);
+    }
 }
 
 /* Returns SHOAL_PENDING if the keys have changed since they were read. */
@@ -168,8 +225,13 @@ static int store_key(struct shoal *shoal, const struct s3_key_import *import, st
     }
     memcpy(out->name, key->name, sizeof(out->name));
     out->created = is_new;
-    out->changed = change.creates_buckets || has_new_secret || grants;
+    const bool renews = import->grants && !grants && renew_grants(key, import->grants);
+    if (renews) {
+        change.summary = "allow its declared buckets that are created again";
+    }
+    out->changed = change.creates_buckets || has_new_secret || grants || renews;
     if (!out->changed) {
+        memcpy(out->id, s3_key_id(key), sizeof(out->id));
         if (import->grants) {
             out->keeps_other_rules = replace_grants(key, import->grants); /* only in memory */
         }
@@ -182,8 +244,13 @@ static int store_key(struct shoal *shoal, const struct s3_key_import *import, st
     (void)snprintf(key->secret_key, sizeof(key->secret_key), "%s", import->secret_key);
     s3_key_apply(key, &change);
     if (grants) {
+        TRY(disown_if_demoted(shoal, import->grants, key, out));
         (void)replace_grants(key, import->grants);
     }
+    if (is_new && found->name_was_taken) {
+        follow_holder(import, found);
+    }
+    memcpy(out->id, s3_key_id(key), sizeof(out->id));
     if (key->rule_count > S3_KEY_RULES_MAX) {
         return fail(out, SHOAL_ERR_PRECONDITION, "a key can have %d rules; use fewer buckets", S3_KEY_RULES_MAX);
     }
@@ -224,6 +291,7 @@ static int store_key_once(struct shoal *shoal, const struct s3_key_import *impor
     if (found->was_used && !is_current) {
         out->retired = true;
         memcpy(out->name, found->key.name, sizeof(out->name));
+        memcpy(out->id, s3_key_id(&found->key), sizeof(out->id));
         return 0;
     }
     TRY(store_key(shoal, import, found, out));
@@ -250,6 +318,7 @@ static int try_import(struct shoal *shoal, const struct s3_key_import *import, s
     }
 done:
     s3_key_release(&found.key);
+    s3_key_release(&found.holder);
     return rc;
 }
 

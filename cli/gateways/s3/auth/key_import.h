@@ -25,10 +25,11 @@ struct s3_key_import {
 };
 
 struct s3_key_imported {
-    char name[S3_USER_MAX + 1];
+    char name[S3_USER_MAX + 1], id[S3_USER_MAX + 1];
     bool changed, created;
-    bool retired;                   /* `once` has prevented the import; `name` is empty if the key was removed */
-    bool keeps_other_rules;         /* than `grants` would give it */
+    bool is_disowned;       /* it has got a new ID, because it owned a bucket that the grants no longer let it own */
+    bool retired;           /* `once` has prevented the import; `name` is empty if the key was removed */
+    bool keeps_other_rules; /* than `grants` would give it */
     char why[S3_IMPORT_ERROR_SIZE]; /* after a failure: the cause and the remedy */
 };
 

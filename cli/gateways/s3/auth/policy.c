@@ -484,10 +484,13 @@ const char *s3_policy_flaw(const struct s3_policy *policy) {
 
 static bool statement_applies(const struct policy_statement *statement, const struct s3_attempt *attempt,
                               const char *resource, uint64_t *steps_left) {
-    const char *user = attempt->request->caller ? attempt->request->caller->name : NULL;
+    const struct s3_key *caller = attempt->request->caller;
+    const char *user = caller ? s3_key_id(caller) : NULL;
+    const bool restricts = statement->denies && !statement->not_principal;
     bool names_user = statement->everyone, names_resource = false;
     for (size_t i = 0; user && !names_user && i < statement->users.count; i++) {
-        names_user = strcmp(statement->users.items[i], user) == 0;
+        const char *named = statement->users.items[i];
+        names_user = strcmp(named, user) == 0 || (restricts && strcmp(named, caller->name) == 0);
     }
     if (!(statement->actions & S3_ACTION_BIT(attempt->action))) {
         return false;
@@ -507,7 +510,7 @@ static bool statement_applies(const struct policy_statement *statement, const st
             /* Fail closed: a condition that cannot be checked satisfies a Deny, and never an Allow. */
             applies = statement->denies;
         } else {
-            applies = s3_condition_holds(c, attempt, steps_left);
+            applies = s3_condition_holds(c, statement->denies, attempt, steps_left);
         }
     }
     return applies;

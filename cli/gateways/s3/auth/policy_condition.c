@@ -578,11 +578,32 @@ static bool any_value_matches(const struct s3_condition *c, const char *actual, 
     return false;
 }
 
+static bool tests_user(const struct s3_condition *c) {
+    return c->key->source == FROM_USER || c->key->source == FROM_USER_ARN;
+}
+
+static bool names_grantees(const struct s3_condition *c, bool denies) {
+    return tests_user(c) && c->test->type == TEXT && c->test->negated == denies;
+}
+
+bool s3_condition_names_grantees(const char *test, const char *key, bool denies) {
+    struct http_arena scratch = {0};
+    struct s3_condition c = {0};
+    const bool is_valid = s3_condition_init(&c, &scratch, test, key, (struct s3_texts){0}, &(struct s3_refusal){0});
+    http_arena_release(&scratch);
+    return is_valid && names_grantees(&c, denies);
+}
+
 /* As in IAM, a missing key satisfies a negated operator and ForAllValues, but not ForAnyValue. */
-bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt, uint64_t *steps_left) {
-    const char *user = attempt->request->caller ? attempt->request->caller->name : NULL, *actual[TAGS_MAX];
+bool s3_condition_holds(const struct s3_condition *c, bool denies, const struct s3_attempt *attempt,
+                        uint64_t *steps_left) {
+    const struct s3_key *caller = attempt->request->caller;
+    const char *user = caller ? s3_key_id(caller) : NULL, *actual[TAGS_MAX];
     struct http_arena scratch = {0};
     size_t count = actual_values(&scratch, c, attempt, actual), satisfied = 0;
+    if (count == 1 && names_grantees(c, denies)) {
+        actual[0] = user;
+    }
     for (size_t i = 0; i < count; i++) {
         if (any_value_matches(c, actual[i], user, steps_left) != c->test->negated) {
             satisfied++;
@@ -618,8 +639,7 @@ static bool value_identifies(const struct s3_condition *c, const char *value) {
     if (c->key->source == FROM_ADDRESS && c->test->type == ADDRESS) {
         return http_parse_network(value, &range) && is_narrow(&range);
     }
-    const bool tests_user = c->key->source == FROM_USER || c->key->source == FROM_USER_ARN;
-    return tests_user && c->test->type == TEXT && s3_user_is_valid(value);
+    return tests_user(c) && c->test->type == TEXT && s3_user_is_valid(value);
 }
 
 bool s3_condition_identifies(const struct s3_condition *c) {

@@ -38,7 +38,11 @@ bool s3_condition_init(struct s3_condition *c, struct http_arena *arena, const c
                        struct s3_texts values, struct s3_refusal *why);
 /* Sets `unenforceable` for a statement with this set of actions. Returns the reason if there are any, or NULL. */
 const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct http_arena *arena);
-bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt, uint64_t *steps_left);
+/* `denies` is the effect of its statement. It tests the ID of a grantee, and otherwise the name (grantees.h). */
+bool s3_condition_holds(const struct s3_condition *c, bool denies, const struct s3_attempt *attempt,
+                        uint64_t *steps_left);
+/* Whether a condition with this operator and key compares the user, and a match widens access. */
+bool s3_condition_names_grantees(const char *test, const char *key, bool denies);
 /* Whether only known users, or a narrow range of addresses, can satisfy it. */
 bool s3_condition_identifies(const struct s3_condition *c);
 /* Whether only known users can. */

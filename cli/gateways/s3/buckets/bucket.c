@@ -49,6 +49,16 @@ struct s3_bucket *s3_bucket_draft(struct s3_request *r, const struct shoal_bucke
     return b;
 }
 
+bool s3_bucket_obeys_public_acls(const struct s3_bucket *b) {
+    if (b->key_policy) {
+        return false;
+    }
+    if (b->documents[S3_SETTING_PUBLIC_ACCESS]) {
+        return !b->ignores_public_acls;
+    }
+    return b->documents[S3_SETTING_PUBLIC_ACLS] != NULL;
+}
+
 const char *s3_bucket_stored_key(const struct s3_bucket *b, const char *key) {
     const char *rest = key + strspn(key, "/");
     return b->key_policy && rest[0] != '\0' ? rest : key;
@@ -69,8 +79,15 @@ bool s3_bucket_name_is_valid(const char *name) {
     return !has_bad_end && !has_bad_dot && !is_address;
 }
 
+bool s3_bucket_is_reserved(const char *name) {
+    return strcmp(name, COMMANDS_BUCKET) == 0 || strcmp(name, JOBS_BUCKET) == 0;
+}
+
 bool s3_bucket_may_create(const struct s3_key *key, const char *name, struct s3_refusal *why) {
-    const enum s3_decision by_rule = s3_key_verdict(key, name, "", S3_RIGHT_OWNER);
+    enum s3_decision by_rule = s3_key_verdict(key, name, "", S3_RIGHT_OWNER);
+    if (by_rule == S3_UNDECIDED && s3_key_may_create_again(key, name)) {
+        by_rule = S3_ALLOWED;
+    }
     if (!s3_bucket_name_is_valid(name)) {
         return s3_refuse(why, S3_InvalidBucketName,
                          "A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens, has a letter "
@@ -179,6 +196,7 @@ static const struct setting_kind {
     [S3_SETTING_ACL] = {"acl", NULL, NULL},
     [S3_SETTING_POLICY] = {"policy", NULL, NULL},
     [S3_SETTING_PUBLIC_ACCESS] = {"public-access", "PublicAccessBlockConfiguration", read_public_access},
+    [S3_SETTING_PUBLIC_ACLS] = {S3_PUBLIC_ACLS_SETTING, NULL, NULL},
     [S3_SETTING_MINIO_MODE] = {"minio-mode", NULL, NULL},
     [S3_SETTING_OWNERSHIP] = {"ownership", "OwnershipControls", read_ownership},
     [S3_SETTING_CORS] = {"cors", "CORSConfiguration", read_cors},
@@ -243,7 +261,6 @@ bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *d
         }
     }
     if (setting == S3_SETTING_MINIO_MODE) {
-        b->ignores_public_acls = true;
         b->key_policy = s3_policy_parse(&b->arena, b->name, document, size, why);
         if (!b->key_policy) {
             return false;

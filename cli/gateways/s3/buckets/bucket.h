@@ -13,6 +13,7 @@ enum s3_setting {
     S3_SETTING_ACL,
     S3_SETTING_POLICY,
     S3_SETTING_PUBLIC_ACCESS,
+    S3_SETTING_PUBLIC_ACLS,
     S3_SETTING_MINIO_MODE,
     S3_SETTING_OWNERSHIP,
     S3_SETTING_CORS,
@@ -38,6 +39,7 @@ struct s3_bucket {
     /* Not NULL in MinIO mode. It replaces `policy` for signed requests, ACLs have no effect, and keys lose their
      * leading slashes. */
     const struct s3_policy *key_policy;
+    /* As the public access block states them, if there is one. */
     bool blocks_public_acls, ignores_public_acls, blocks_public_policy, restricts_public_policy;
     enum s3_ownership ownership;
     const struct s3_element *cors;
@@ -63,6 +65,9 @@ void s3_bucket_keep(struct s3_request *r, struct s3_bucket *b);
 /* The last part of the setting's key in the configuration space. */
 const char *s3_setting_name(enum s3_setting setting);
 
+/* Whether grants to AllUsers and AuthenticatedUsers have an effect. They have none in a bucket without settings. */
+bool s3_bucket_obeys_public_acls(const struct s3_bucket *b);
+
 /* The key under which the bucket stores an object. It points into `key`, and is empty only if that is. */
 const char *s3_bucket_stored_key(const struct s3_bucket *b, const char *key);
 
@@ -70,6 +75,8 @@ const char *s3_bucket_stored_key(const struct s3_bucket *b, const char *key);
 bool s3_bucket_is_visible(const struct shoal_bucket *bucket);
 /* Whether the name follows the rules of S3 for new buckets, which are stricter than the swarm's. */
 bool s3_bucket_name_is_valid(const char *name);
+/* Whether the bucket belongs to the swarm, even while it has no files. */
+bool s3_bucket_is_reserved(const char *name);
 struct s3_key;
 /* Whether the key may create a bucket of this name, and so own it. */
 bool s3_bucket_may_create(const struct s3_key *key, const char *name, struct s3_refusal *why);

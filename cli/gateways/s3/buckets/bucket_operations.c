@@ -4,6 +4,7 @@
 
 #include "cli/gateways/s3/auth/acl_request.h"
 #include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/auth/session_policy.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/buckets/lookup.h"
@@ -15,7 +16,7 @@
 #define RETENTION_YEARS_MAX 100
 
 static bool may_use(const struct s3_key *key, const char *bucket, const char *owner) {
-    return strcmp(key->name, owner) == 0 || s3_key_reaches(key, bucket);
+    return strcmp(s3_key_id(key), owner) == 0 || s3_key_reaches(key, bucket);
 }
 
 /* MinIO shows a key the buckets on which it has one of these actions. */
@@ -133,7 +134,7 @@ static void report_existing(struct s3_request *r) {
         s3_fail(r, S3_OperationAborted);
     } else if (!may_use(r->caller, b->name, b->record.owner) && !key_policy_shows(r, b)) {
         s3_fail(r, S3_BucketAlreadyExists);
-    } else if (strcmp(r->caller->name, b->record.owner) == 0 && r->body_size == 0 && !has_settings(draft) &&
+    } else if (strcmp(s3_key_id(r->caller), b->record.owner) == 0 && r->body_size == 0 && !has_settings(draft) &&
                !has_settings(b)) {
         send_created(r);
     } else {
@@ -145,7 +146,7 @@ static void store_first_settings(struct s3_request *r) {
     const struct s3_bucket *draft = r->state;
     struct shoal_step steps[S3_SETTINGS + 1];
     size_t count = 0;
-    if (!r->settings || strcmp(r->settings->record.owner, r->caller->name) != 0) {
+    if (!r->settings || strcmp(r->settings->record.owner, s3_key_id(r->caller)) != 0) {
         s3_fail(r, S3_OperationAborted);
         return;
     }
@@ -232,12 +233,20 @@ static struct s3_verdict check_session_creates(struct s3_request *r, const struc
     return check_session(r, S3_CREATE_BUCKET);
 }
 
+static bool accept_first_acl(struct s3_request *r, struct s3_bucket *draft) {
+    char *acl = s3_alloc(r, S3_ACL_TEXT_MAX);
+    (void)snprintf(acl, S3_ACL_TEXT_MAX, "%s", draft->acl);
+    draft->acl = draft->documents[S3_SETTING_ACL] = acl;
+    return s3_acl_accept(r, draft, acl);
+}
+
 void s3_create_bucket(struct s3_request *r) {
     struct s3_refusal why;
     if (!is_signed(r)) {
         return;
     }
-    struct s3_bucket *draft = r->state = s3_bucket_draft(r, &(struct shoal_bucket_record){.owner = r->caller->name});
+    struct s3_bucket *draft = r->state =
+        s3_bucket_draft(r, &(struct shoal_bucket_record){.owner = s3_key_id(r->caller)});
     if (!read_configuration(r, draft)) {
         return;
     }
@@ -252,16 +261,19 @@ void s3_create_bucket(struct s3_request *r) {
         report_existing(r);
     } else if (!s3_bucket_may_create(r->caller, r->bucket, &why)) {
         s3_fail_as(r, &why);
-    } else if (s3_acl_is_acceptable(r, draft, draft->acl)) {
-        const struct shoal_bucket_options *options =
-            SHOAL_OPTIONS(shoal_bucket_options, .owner = r->caller->name, .object_lock = draft->record.object_lock);
+    } else if (accept_first_acl(r, draft)) {
+        const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = s3_key_id(r->caller),
+                                                                   .object_lock = draft->record.object_lock);
         s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
     }
 }
 
 /* ---- DeleteBucket ----------------------------------------------------------------------------------------------- */
 
-struct upload_sweep {
+/* bucket_deleted -> grants_swept -> abort_next_upload, for each upload -> send_deleted */
+struct bucket_deletion {
+    struct s3_grant_sweep grants;
+    bool may_leave_grants;
     struct shoal_op *listing;
     bool aborting;
 };
@@ -273,22 +285,22 @@ static void send_deleted(struct s3_request *r) {
 static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, int status);
 
 static void upload_aborted(struct s3_request *r, struct shoal_op *op, int status) {
-    struct upload_sweep *sweep = r->state;
+    struct bucket_deletion *deletion = r->state;
     (void)status; /* the node sweeps an upload that remains */
     s3_drop(r, op);
-    sweep->aborting = false;
-    abort_next_upload(r, sweep->listing, 0);
+    deletion->aborting = false;
+    abort_next_upload(r, deletion->listing, 0);
 }
 
 static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, int status) {
-    struct upload_sweep *sweep = r->state;
+    struct bucket_deletion *deletion = r->state;
     const struct shoal_file *upload;
-    if (sweep->aborting) {
+    if (deletion->aborting) {
         return;
     }
     status = shoal_file_next(listing, &upload);
     if (status == 0) {
-        sweep->aborting = true;
+        deletion->aborting = true;
         s3_await(r, shoal_upload_abort(r->shoal, upload->name, &upload->version), upload_aborted);
     } else if (status != SHOAL_PENDING) {
         const struct shoal_step step = s3_bucket_row_step(r, r->settings->record.created_ms, "", NULL);
@@ -297,24 +309,53 @@ static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, in
     }
 }
 
+static void grants_swept(struct s3_request *r, struct shoal_op *op, int status) {
+    struct bucket_deletion *deletion = r->state;
+    status = s3_grant_sweep_step(&deletion->grants, op);
+    if (status < 0) {
+        s3_fail_op(r, op, status);
+    } else if (status == 0) {
+        s3_drop(r, op);
+        s3_follow(r, deletion->grants.next, grants_swept);
+    } else if (status == SHOAL_DONE) {
+        s3_drop(r, op);
+        deletion->may_leave_grants = false;
+        deletion->listing =
+            shoal_list(r->shoal, s3_printf(r, "%s/", r->bucket), SHOAL_OPTIONS(shoal_list_options, .uploads = true));
+        s3_follow(r, deletion->listing, abort_next_upload);
+    }
+}
+
 static void bucket_deleted(struct s3_request *r, struct shoal_op *op, int status) {
-    struct upload_sweep *sweep = r->state = s3_alloc(r, sizeof(*sweep));
+    struct bucket_deletion *deletion = r->state;
     s3_config_record_changed(r->config, r->bucket);
     if (status == SHOAL_ERR_IN_USE) {
+        deletion->may_leave_grants = false;
         s3_fail(r, S3_BucketNotEmpty);
     } else if (status < 0) {
         s3_fail_op(r, op, status);
     } else {
-        sweep->listing =
-            shoal_list(r->shoal, s3_printf(r, "%s/", r->bucket), SHOAL_OPTIONS(shoal_list_options, .uploads = true));
-        s3_follow(r, sweep->listing, abort_next_upload);
+        s3_follow(r, s3_grant_sweep_start(&deletion->grants), grants_swept);
+    }
+}
+
+/* A client must not keep its rights by closing its connection. */
+static void finish_sweep(void *ctx) {
+    const struct bucket_deletion *deletion = ctx;
+    if (deletion->may_leave_grants) {
+        s3_grant_sweep_detach(&deletion->grants);
     }
 }
 
 void s3_delete_bucket(struct s3_request *r) {
-    const struct shoal_bucket_options *options =
-        SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = r->settings->record.created_ms);
-    s3_await(r, shoal_bucket_delete(r->shoal, r->bucket, options), bucket_deleted);
+    const uint64_t created_ms = r->settings->record.created_ms;
+    struct bucket_deletion *deletion = r->state = s3_alloc(r, sizeof(*deletion));
+    s3_grant_sweep_init(&deletion->grants, r->shoal, r->bucket, created_ms);
+    deletion->may_leave_grants = true;
+    s3_defer(r, finish_sweep, deletion);
+    s3_await(r,
+             shoal_bucket_delete(r->shoal, r->bucket, SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = created_ms)),
+             bucket_deleted);
 }
 
 /* ---- the record ------------------------------------------------------------------------------------------------- */

@@ -1,7 +1,10 @@
 /* The operations on the documents that configure a bucket, and CORS preflight requests. */
 #include <string.h>
 
+#include "cli/bucket/description.h"
 #include "cli/gateways/s3/auth/acl.h"
+#include "cli/gateways/s3/auth/grantees.h"
+#include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/buckets/cors.h"
 #include "cli/gateways/s3/buckets/default_encryption.h"
 #include "cli/gateways/s3/buckets/encrypted.h"
@@ -40,9 +43,23 @@ static bool is_policy(enum s3_setting setting) {
     return setting == S3_SETTING_POLICY || setting == S3_SETTING_MINIO_MODE;
 }
 
+static const char *shown_document(struct s3_request *r, enum s3_setting setting) {
+    const struct s3_bucket *b = r->settings;
+    const char *document = b->documents[setting];
+    if (document && is_policy(setting)) {
+        return s3_policy_map_grantees(&r->arena, document, s3_config_user_name, r->config);
+    }
+    if (!document && setting == S3_SETTING_PUBLIC_ACCESS && !b->documents[S3_SETTING_PUBLIC_ACLS]) {
+        char *block = s3_alloc(r, BUCKET_BLOCK_SIZE);
+        bucket_block_ignoring_acls(NULL, block);
+        return block;
+    }
+    return document;
+}
+
 void s3_get_setting(struct s3_request *r) {
     const struct setting_route *route = route_of(r);
-    const char *document = r->settings->documents[route->setting];
+    const char *document = shown_document(r, route->setting);
     if (!document) {
         s3_fail(r, route->missing);
         return;
@@ -55,8 +72,7 @@ void s3_get_setting(struct s3_request *r) {
 }
 
 /* A policy is stored as UTF-8 without a byte order mark. */
-static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum s3_setting setting,
-                       struct s3_refusal *why) {
+static bool apply_body(struct s3_request *r, struct s3_bucket *draft, enum s3_setting setting, struct s3_refusal *why) {
     if (!is_policy(setting)) {
         return s3_bucket_apply(draft, setting, (const char *)r->body, r->body_size, why);
     }
@@ -69,7 +85,11 @@ static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum
         applied = s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(&text, error));
     }
     text_release(&text);
-    return applied;
+    if (!applied) {
+        return false;
+    }
+    const char *stored = s3_policy_map_grantees(&r->arena, draft->documents[setting], s3_config_user_id, r->config);
+    return stored == draft->documents[setting] || s3_bucket_apply(draft, setting, stored, strlen(stored), why);
 }
 
 void s3_put_setting(struct s3_request *r) {
@@ -97,10 +117,24 @@ void s3_put_setting(struct s3_request *r) {
     }
 }
 
+static void block_lifted(struct s3_request *r) {
+    s3_send(r, 204);
+}
+
+static void lift_block(struct s3_request *r) {
+    const uint64_t created_ms = r->settings->record.created_ms;
+    const struct shoal_step steps[] = {
+        s3_bucket_row_step(r, created_ms, s3_setting_name(S3_SETTING_PUBLIC_ACCESS), NULL),
+        s3_bucket_row_step(r, created_ms, S3_PUBLIC_ACLS_SETTING, S3_PUBLIC_ACLS_DOCUMENT)};
+    s3_change_config(r, steps, COUNT_OF(steps), block_lifted);
+}
+
 void s3_delete_setting(struct s3_request *r) {
     const enum s3_setting setting = route_of(r)->setting;
     if (setting == S3_SETTING_ENCRYPTION) {
         s3_change_default_encryption(r, NULL);
+    } else if (setting == S3_SETTING_PUBLIC_ACCESS) {
+        lift_block(r);
     } else {
         s3_store_setting(r, setting, NULL, 204);
     }
@@ -109,7 +143,7 @@ void s3_delete_setting(struct s3_request *r) {
 void s3_get_policy_status(struct s3_request *r) {
     const struct s3_bucket *b = r->settings;
     bool is_public =
-        (b->policy && s3_policy_is_public(b->policy)) || (s3_acl_is_public(b->acl) && !b->ignores_public_acls);
+        (b->policy && s3_policy_is_public(b->policy)) || (s3_acl_is_public(b->acl) && s3_bucket_obeys_public_acls(b));
     s3_xml_bool(s3_begin_xml(r, "PolicyStatus"), "IsPublic", is_public);
     s3_send_xml(r, 200);
 }

@@ -15,11 +15,12 @@
 #define RECORD_REFRESH_MS 3000 /* then one request reads the record again, while others still use the cached one */
 #define RECORD_TRUST_MS 6000
 #define CACHED_BUCKETS_MAX 1024
+#define REMOVED_SUFFIX "@removed"
 
 struct cached_key {
     struct s3_key key;
     unsigned references;
-    UT_hash_handle by_name, by_access_key;
+    UT_hash_handle by_name, by_id, by_access_key;
 };
 
 struct setting_row {
@@ -44,13 +45,13 @@ struct s3_config {
     uv_timer_t retry;
     int failure; /* the latest one that was reported */
     bool logs;
-    bool has_lost_rows;
+    bool has_lost_rows, has_format;
     uint64_t revision;
     _Atomic uint64_t trusted_until_ms;
     struct s3_config_progress *progress;
     uint64_t published_revision;
     uint64_t changes, changes_of[S3_SETTINGS];
-    struct cached_key *keys_by_name, *keys_by_access_key;
+    struct cached_key *keys_by_name, *keys_by_id, *keys_by_access_key;
     struct setting_row *rows;
     struct cached_bucket *buckets;
 };
@@ -83,8 +84,38 @@ static struct cached_key *key_named(const struct s3_config *c, const char *name)
     return cached;
 }
 
-bool s3_config_has_user(const struct s3_config *c, const char *name) {
-    return key_named(c, name) != NULL;
+static struct cached_key *key_with_id(const struct s3_config *c, const char *id) {
+    struct cached_key *cached;
+    HASH_FIND(by_id, c->keys_by_id, id, strlen(id), cached);
+    return cached;
+}
+
+bool s3_config_has_user(const struct s3_config *c, const char *id) {
+    return key_with_id(c, id) != NULL;
+}
+
+const char *s3_config_user_name(void *config, struct http_arena *arena, const char *id) {
+    const struct cached_key *cached = key_with_id(config, id);
+    if (cached) {
+        return cached->key.id[0] != '\0' ? http_arena_printf(arena, "%s", cached->key.name) : id;
+    }
+    if (key_named(config, id)) {
+        return http_arena_printf(arena, "%.*s" REMOVED_SUFFIX, (int)(S3_USER_MAX - strlen(REMOVED_SUFFIX)), id);
+    }
+    return id;
+}
+
+const char *s3_config_user_id(void *config, struct http_arena *arena, const char *name) {
+    const struct cached_key *cached = key_named(config, name);
+    const char *suffix = strrchr(name, '@');
+    if (cached) {
+        return http_arena_printf(arena, "%s", s3_key_id(&cached->key));
+    }
+    if (!suffix || strcmp(suffix, REMOVED_SUFFIX) != 0) {
+        return name;
+    }
+    const char *id = http_arena_copy(arena, name, (size_t)(suffix - name));
+    return key_with_id(config, id) ? name : id;
 }
 
 const struct s3_key *s3_config_key(const struct s3_config *c, const char *access_key) {
@@ -94,7 +125,8 @@ const struct s3_key *s3_config_key(const struct s3_config *c, const char *access
 }
 
 static void remove_key(struct s3_config *c, struct cached_key *cached) {
-    CHECK(c->keys_by_name && c->keys_by_access_key);
+    CHECK(c->keys_by_name && c->keys_by_id && c->keys_by_access_key);
+    HASH_DELETE(by_id, c->keys_by_id, cached);
     HASH_DELETE(by_name, c->keys_by_name, cached);
     HASH_DELETE(by_access_key, c->keys_by_access_key, cached);
     s3_key_unref(&cached->key);
@@ -120,6 +152,8 @@ static void key_changed(struct s3_config *c, const char *name, const struct shoa
         return;
     }
     HASH_ADD(by_name, c->keys_by_name, key.name, strlen(name), cached);
+    const char *id = s3_key_id(&cached->key);
+    HASH_ADD_KEYPTR(by_id, c->keys_by_id, id, strlen(id), cached);
     HASH_ADD(by_access_key, c->keys_by_access_key, key.access_key, strlen(cached->key.access_key), cached);
 }
 
@@ -261,6 +295,9 @@ struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct s
     struct s3_bucket *b = s3_bucket_new(found->name, &found->record);
     b->unreadable = c->has_lost_rows;
     apply_rows(c, b);
+    if (c->keys_by_name && !c->has_format) { /* The upgrade will store this. */
+        b->documents[S3_SETTING_PUBLIC_ACLS] = S3_PUBLIC_ACLS_DOCUMENT;
+    }
     return b;
 }
 
@@ -369,7 +406,7 @@ static void clear(struct s3_config *c) {
     while (c->rows) {
         remove_row(c, c->rows);
     }
-    c->has_lost_rows = false;
+    c->has_lost_rows = c->has_format = false;
     c->revision = 0;
     c->trusted_until_ms = 0;
 }
@@ -404,6 +441,9 @@ static void take_event(struct s3_config *c, const struct shoal_watch_event *even
         bucket_changed(c, event->key->key + strlen(S3_BUCKET_ROW), event->key);
     } else if (event->kind == SHOAL_WATCH_KEY && strcmp(event->key->key, S3_REVIEW_LOST_ROW) == 0) {
         loss_changed(c, event->key);
+    } else if (event->kind == SHOAL_WATCH_KEY && strcmp(event->key->key, S3_FORMAT_ROW) == 0) {
+        c->has_format = event->key->version != 0;
+        forget_buckets(c);
     } else if (event->kind == SHOAL_WATCH_PROGRESS && !event->listing) {
         c->revision = event->revision;
         publish_revision(c);

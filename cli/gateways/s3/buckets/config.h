@@ -6,6 +6,7 @@
  *     bucket/NAME/CREATED/SETTING   a document (bucket.h). CREATED is the creation time in the bucket's record, so a
  *                                   later bucket of the same name inherits nothing.
  *     bucket/NAME/CREATED/record    empty; written after each change of the record, so that gateways read that again
+ *     format                        see S3_FORMAT_ROW
  *     review/lost                   empty; any bucket may lack a restriction, so each counts as `unreadable`
  *
  * The copy is used only while the leader has confirmed it within S3_CONFIG_TRUST_MS. A record is cached for a few
@@ -51,7 +52,11 @@ bool s3_config_includes(const struct s3_config *c, uint64_t revision);
 
 /* The result is valid until the loop runs again, unless the caller takes a reference. */
 const struct s3_key *s3_config_key(const struct s3_config *c, const char *access_key);
-bool s3_config_has_user(const struct s3_config *c, const char *name);
+bool s3_config_has_user(const struct s3_config *c, const char *id);
+/* Each is an s3_user_map, and the inverse of the other. A removed key whose name is in use is shown as NAME@removed, so
+ * that a client that reads a document and writes it back gives the new key no rights. */
+const char *s3_config_user_name(void *config, struct http_arena *arena, const char *id);
+const char *s3_config_user_id(void *config, struct http_arena *arena, const char *name);
 void s3_key_ref(const struct s3_key *key);
 void s3_key_unref(const struct s3_key *key); /* NULL is fine */
 

@@ -142,7 +142,8 @@ static void describe_access(struct effect_lines *l, const struct s3_bucket *b) {
         describe_policy(l, b->documents[S3_SETTING_MINIO_MODE], "minio");
     }
     describe_acl(l, b);
-    describe_if(l, b->ignores_public_acls, "blocks", "the effect of public ACLs");
+    const bool mentions_acls = b->ignores_public_acls || b->key_policy || s3_acl_is_public(b->acl);
+    describe_if(l, mentions_acls && !s3_bucket_obeys_public_acls(b), "blocks", "the effect of public ACLs");
     describe_if(l, b->blocks_public_acls, "blocks", "new public ACLs");
     describe_if(l, b->restricts_public_policy, "blocks", "the effect of a public policy, and share links");
     describe_if(l, b->blocks_public_policy, "blocks", "new public policies, and share links");

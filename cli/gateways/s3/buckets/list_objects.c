@@ -5,6 +5,7 @@
 #include "cli/gateways/s3/buckets/encrypted.h"
 #include "cli/gateways/s3/objects/object_headers.h"
 #include "cli/gateways/s3/objects/tags.h"
+#include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/routes.h"
 #include "crypto/minmax.h"
 
@@ -118,7 +119,7 @@ static void write_object(struct s3_request *r, const struct shoal_file *file) {
         s3_xml_text(l->xml, "StorageClass", "STANDARD");
     }
     if (l->with_owner) {
-        s3_xml_user(l->xml, "Owner", s3_object_owner(r->settings, decoded ? summary.owner : NULL));
+        s3_xml_user(l->xml, "Owner", s3_user_name(r, s3_object_owner(r->settings, decoded ? summary.owner : NULL)));
     }
     if (l->with_metadata && !file->is_marker) {
         l->head = shoal_head(r->shoal, file->name, &file->version);

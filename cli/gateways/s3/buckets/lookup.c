@@ -107,6 +107,10 @@ void s3_store_setting(struct s3_request *r, enum s3_setting setting, const char 
     s3_change_config(r, &step, 1, setting_stored);
 }
 
+const char *s3_user_name(struct s3_request *r, const char *id) {
+    return s3_config_user_name(r->config, &r->arena, id);
+}
+
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
 
 static void deliver(struct s3_request *r, struct s3_bucket *bucket, const struct s3_bucket **ret_bucket,

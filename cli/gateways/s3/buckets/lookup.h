@@ -18,4 +18,7 @@ struct shoal_step s3_bucket_row_step(struct s3_request *r, uint64_t created_ms, 
 /* Stores or removes a setting of the request's bucket, and responds with `status`. */
 void s3_store_setting(struct s3_request *r, enum s3_setting setting, const char *document, unsigned status);
 
+/* The name under which clients see the key with this ID. */
+const char *s3_user_name(struct s3_request *r, const char *id);
+
 #endif

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/bucket/description.h"
 #include "cli/gateways/s3/auth/exposure.h"
 #include "cli/gateways/s3/buckets/effects.h"
 #include "cli/lib/shoal_encryption.h"
@@ -56,7 +57,7 @@ static int replace_document(struct s3_rule_change *c, enum s3_setting setting, c
     c->bucket->documents[setting] = NULL;
     if (setting == S3_SETTING_POLICY) {
         c->bucket->policy = NULL;
-    } else {
+    } else if (setting == S3_SETTING_LIFECYCLE) {
         c->bucket->lifecycle = NULL;
     }
     if (document && !s3_bucket_apply(c->bucket, setting, document, strlen(document), &why)) {
@@ -102,6 +103,20 @@ static int edit_policy(struct s3_rule_change *c) {
     return rc;
 }
 
+/* The block is stored even if the default has the same effect, so that it also closes the copies of the bucket, and
+ * binds gateways of the previous release. That alone is no difference, and no reason to begin a change that will fail.
+ */
+static int ignore_public_acls(struct s3_rule_change *c) {
+    const struct s3_bucket *b = c->bucket;
+    char block[BUCKET_BLOCK_SIZE];
+    const bool needs_no_copy = c->mode == S3_RULES_COMPARE || s3_bucket_is_exposed(b);
+    if (b->ignores_public_acls || (needs_no_copy && !s3_bucket_obeys_public_acls(b))) {
+        return 0;
+    }
+    bucket_block_ignoring_acls(c->bucket->documents[S3_SETTING_PUBLIC_ACCESS], block);
+    return replace_document(c, S3_SETTING_PUBLIC_ACCESS, block);
+}
+
 static int plan_public(struct s3_rule_change *c) {
     const struct s3_bucket *b = c->bucket;
     if (b->unreadable) {
@@ -109,6 +124,7 @@ static int plan_public(struct s3_rule_change *c) {
     }
     if (!c->wanted.is_public) {
         TRY(edit_policy(c));
+        TRY(ignore_public_acls(c));
         if (s3_bucket_is_exposed(b)) {
             c->shortfall = "it stays public, because of " OTHERS_RULES "; " OTHERS_REMEDY;
         }

@@ -1,4 +1,5 @@
 /* Stores the settings public= and expire= as one policy statement and one lifecycle rule, which have fixed names.
+ * public=no also makes the public access block ignore public ACLs.
  * Everything else in those documents stays, and so does a statement or a rule that a client has given another meaning.
  *
  * A command and the dashboard's event loop run the same steps, each of which takes the result of one operation:

@@ -3,6 +3,7 @@
 
 #include <jansson.h>
 
+#include "cli/gateways/s3/auth/upgrade.h"
 #include "cli/gateways/s3/buckets/effects.h"
 #include "cli/gateways/s3/buckets/rule_change.h"
 #include "cli/term/command.h"
@@ -78,6 +79,13 @@ bool s3_rules_print(struct shoal *shoal, const struct shoal_bucket *bucket, stru
     }
     s3_bucket_unref(b);
     return is_known;
+}
+
+void s3_rules_convert_old(struct shoal *shoal) {
+    bool is_due;
+    if (s3_upgrade_is_due(shoal, &is_due) == 0 && is_due) {
+        (void)s3_upgrade_run(shoal);
+    }
 }
 
 static int run_change(struct s3_rule_change *c) {

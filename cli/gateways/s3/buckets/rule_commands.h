@@ -8,6 +8,9 @@
  * nothing, if it cannot read the rules. */
 bool s3_rules_print(struct shoal *shoal, const struct shoal_bucket *bucket, struct json_writer *w);
 
+/* Call it before creating a bucket. A later conversion (auth/upgrade.h) would take that bucket for an old one. */
+void s3_rules_convert_old(struct shoal *shoal);
+
 /* These print their messages, and return an exit code. The first changes nothing; it reports the files that are due,
  * and fails if that needs a confirmation. The bucket need not exist yet. */
 int s3_rules_check(struct shoal *shoal, const char *bucket, struct bucket_rule_settings wanted, bool is_confirmed);

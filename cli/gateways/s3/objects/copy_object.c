@@ -341,7 +341,7 @@ static void source_bucket_loaded(struct s3_request *r) {
     const char *owner = s3_header(r, "x-amz-source-expected-bucket-owner");
     if (!bucket) {
         s3_failf(r, S3_NoSuchBucket, "The bucket of the source does not exist.");
-    } else if (owner && strcmp(owner, bucket->record.owner) != 0) {
+    } else if (owner && strcmp(owner, s3_user_name(r, bucket->record.owner)) != 0) {
         s3_failf(r, S3_AccessDenied, "The bucket of the source has another owner.");
     } else if (from->key[0] == '/' && !use_stored_key(r, from)) {
         s3_fail(r, S3_AccessDenied);

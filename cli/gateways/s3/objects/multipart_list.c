@@ -5,13 +5,14 @@
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/objects/multipart.h"
 #include "cli/gateways/s3/objects/object_headers.h"
+#include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/routes.h"
 #include "crypto/errors.h"
 
 #define PAGE_MAX 1000
 
-static void write_upload_fields(const struct s3_request *r, struct s3_xml *xml, const struct s3_summary *upload) {
-    const char *owner = s3_object_owner(r->settings, upload->owner);
+static void write_upload_fields(struct s3_request *r, struct s3_xml *xml, const struct s3_summary *upload) {
+    const char *owner = s3_user_name(r, s3_object_owner(r->settings, upload->owner));
     s3_xml_user(xml, "Initiator", owner);
     s3_xml_user(xml, "Owner", owner);
     s3_xml_text(xml, "StorageClass", "STANDARD");
