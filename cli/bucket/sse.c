@@ -1,16 +1,13 @@
-/* Finds a bucket's setting for server-side encryption, and warns of plain text in a bucket that encrypts by default. */
+/* Finds a bucket's setting for server-side encryption. */
 #include "cli/bucket/sse.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/bucket/keys.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
-#include "crypto/s3_master_keys.h"
 #include "node/base/s3_config.h"
 
-#define LOOKUP_MS 5000
 #define ROW_LOOKUP_MS 1000 /* The row is in an arc that the command does not need otherwise. */
 
 static const char *const names[] = {
@@ -64,55 +61,4 @@ int bucket_sse_find(struct shoal *s, const char *bucket, int *ret_sse) {
         *ret_sse = SHOAL_SSE_DEFAULT;
     }
     return exit_code;
-}
-
-bool bucket_sse_is_default(struct shoal *s, const char *name) {
-    char whole[SHOAL_NAME_MAX + 1];
-    int sse = SHOAL_SSE_OFF;
-    (void)snprintf(whole, sizeof(whole), "%s%s", strchr(name, '/') ? "" : "default/", name);
-    if (bucket_keys_may_have(whole)) {
-        return false;
-    }
-
-    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_key_id(s, whole), LOOKUP_MS);
-    int rc = shoal_wait(op);
-    if (rc == 0) {
-        rc = shoal_bucket_sse_result(op, &sse);
-    }
-    shoal_op_free(op);
-    if (rc != 0) {
-        return false;
-    }
-    if (sse != SHOAL_SSE_OFF) {
-        return true;
-    }
-    whole[strcspn(whole, "/")] = '\0';
-    return has_default_row(s, whole);
-}
-
-static void warn_of_plain_text(const char *name) {
-    cli_warning("the bucket encrypts by default, but this command has stored plain text, such as %s; use an "
-                "S3 gateway, or 'shoal put' with " S3_KEYS_FILE_VARIABLE " set",
-                name);
-}
-
-void bucket_sse_warn_if_plain(struct shoal *s, const char *name) {
-    const struct shoal_file *file;
-    if (!bucket_sse_is_default(s, name)) {
-        return;
-    }
-    struct shoal_op *op = shoal_op_set_timeout(shoal_stat(s, name, NULL), LOOKUP_MS);
-    if (shoal_file_info(op, &file) == 0 && !file->has_sse && file->size > 0) {
-        warn_of_plain_text(name);
-    }
-    shoal_op_free(op);
-}
-
-/* A user with master keys expects encryption, and so also gets the check for a default that the nodes do not know. */
-void bucket_sse_warn_after_put(struct shoal *s, const char *name, bool has_warning) {
-    if (has_warning) {
-        warn_of_plain_text(name);
-    } else if (shoal_has_master_keys(s)) {
-        bucket_sse_warn_if_plain(s, name);
-    }
 }

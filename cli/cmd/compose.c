@@ -1,7 +1,6 @@
 /* shoal compose: concatenates stored files. The node does this without copying data. */
 #include <stdlib.h>
 
-#include "cli/bucket/sse.h"
 #include "cli/term/meta_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
@@ -60,7 +59,6 @@ static int compose_parts(struct cli_args *args, const char *name, const struct s
         goto done;
     }
     names_warn_of_bucket(shoal, name);
-    bucket_sse_warn_if_plain(shoal, name);
 done:
     shoal_close(shoal);
     free((void *)parts);

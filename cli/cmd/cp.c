@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cli/coord/lock_fence.h"
-#include "cli/bucket/sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/name_args.h"
 #include "cli/term/name_hints.h"
@@ -132,7 +131,7 @@ static int copy_file(const struct cli_args *args, struct shoal *shoal, struct co
     receipt_begin_file(&copy->receipt, shoal, &file);
     struct shoal_op *op = send_copy(shoal, copy, names);
     const int rc = shoal_file_info(op, &stored);
-    if (rc != 0 || shoal_op_warning(op)) {
+    if (rc != 0) {
         progress_clear(&copy->progress);
     }
     copy->has_warned = receipt_end_file(&copy->receipt, &file, rc == 0 ? stored : NULL);
@@ -142,15 +141,9 @@ static int copy_file(const struct cli_args *args, struct shoal *shoal, struct co
     } else {
         exit_code = cli_report(op, rc);
     }
-    const bool has_warning = shoal_op_warning(op) != NULL;
     shoal_op_free(op);
     TRY(exit_code);
 
-    if (copy->moves) {
-        bucket_sse_warn_if_plain(shoal, names->new_name); /* The result of a rename in a file system has no warning. */
-    } else {
-        bucket_sse_warn_after_put(shoal, names->new_name, has_warning);
-    }
     copy->has_warned |= names_warn_of_bucket(shoal, names->new_name);
     return CLI_DONE;
 }

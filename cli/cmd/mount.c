@@ -176,14 +176,17 @@ static void make_absolute(char dir[CLI_DIR_MAX]) {
     free(absolute);
 }
 
-static void warn_of_plain_text(const struct mount_params *params) {
-    char folder[SHOAL_BUCKET_MAX + 2];
-    (void)snprintf(folder, sizeof(folder), "%s/", params->bucket);
-    if (bucket_sse_is_default(params->shoal, folder)) {
-        cli_warning("bucket %s encrypts by default, but a mount stores plain text, and cannot read its "
-                    "encrypted files",
-                    params->bucket);
+/* A file system is written in blocks, and the format of SSE-S3 encrypts a file as a whole. */
+static int refuse_plain_text(const struct mount_params *params) {
+    int sse;
+    TRY(bucket_sse_find(params->shoal, params->bucket, &sse));
+    if (sse == SHOAL_SSE_OFF) {
+        return CLI_DONE;
     }
+    cli_error("mount: bucket %s has server-side encryption, and a mount would write plain text; add --read-only, or "
+              "run 'shoal bucket set %s sse=off'",
+              params->bucket, params->bucket);
+    return CLI_FAILED;
 }
 
 static void split_source(char *source, struct mount_params *params) {
@@ -220,11 +223,11 @@ static int mount_run(struct cli_args *args) {
     }
 
     int exit_code = find_source(&c);
+    if (exit_code == CLI_DONE && !params->read_only && !c.snapshot) {
+        exit_code = refuse_plain_text(params);
+    }
     if (exit_code != CLI_DONE) {
         goto done;
-    }
-    if (!params->read_only && !c.snapshot) {
-        warn_of_plain_text(params);
     }
     params->is_reader = params->read_only && !c.snapshot && !params->is_flat;
     exit_code = session_run(params);

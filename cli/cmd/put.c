@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/bucket/sse.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/meta_args.h"
@@ -314,7 +313,6 @@ static int put_send(const struct put_series *series, struct upload *upload, bool
     if (p->destination && names_warn_of_bucket(upload->shoal, upload->name)) {
         p->has_warned = true;
     }
-    bucket_sse_warn_after_put(upload->shoal, upload->name, upload->has_warning);
     return CLI_DONE;
 }
 

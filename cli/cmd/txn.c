@@ -9,7 +9,6 @@
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/space_args.h"
-#include "cli/bucket/sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
@@ -438,15 +437,6 @@ static int run(struct txn_command *t) {
     } else {
         exit_code = report_commit(t, op);
     }
-    if (exit_code != CLI_DONE) {
-        goto done;
-    }
-    for (size_t i = 0; i < t->count; i++) {
-        if (t->steps[i].kind == SHOAL_STEP_PUT_FILE) {
-            bucket_sse_warn_if_plain(shoal, t->steps[i].key);
-        }
-    }
-done:
     if (t->truncated) {
         cli_log("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",
                 SHOAL_TXN_READ_MAX / 1024);

@@ -78,13 +78,6 @@ ssize_t job_log_read(struct job_log *w, enum log_stream stream, int fd) {
     return size;
 }
 
-void job_log_warn(struct job_log *w, const char *warning) {
-    uint8_t frame[LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX];
-    char *line = (char *)frame + LOG_FRAME_HEADER_SIZE;
-    (void)snprintf(line, LOG_FRAME_MAX, "shoal: warning: %s\n", warning);
-    add_frame(w, LOG_STDERR, frame, strlen(line));
-}
-
 bool job_log_is_busy(const struct job_log *w) {
     return log_spool_is_full(&w->spool) && shoal_now_ms() < w->progress_ms + STALL_MS;
 }

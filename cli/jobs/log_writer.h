@@ -37,8 +37,6 @@ void job_log_init(struct job_log *w, const struct job_log_params *params);
 void job_log_release(struct job_log *w);
 /* Reads once from a pipe. Returns as read(2). */
 ssize_t job_log_read(struct job_log *w, enum log_stream stream, int fd);
-/* Adds a line of the agent to the attempt's standard error. */
-void job_log_warn(struct job_log *w, const char *warning);
 /* Whether the caller should leave the pipes unread: the spool is full, but the swarm is taking output. A job is thus
  * slowed to the swarm's speed, but loses its oldest output rather than wait for a swarm that is unavailable. */
 bool job_log_is_busy(const struct job_log *w);

@@ -450,9 +450,6 @@ static bool collect_outputs(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
             (void)poll(NULL, 0, check_interval_ms(r));
         }
     }
-    if (r->files.warning[0] != '\0') {
-        job_log_warn(&r->log, r->files.warning);
-    }
     return true;
 }
 

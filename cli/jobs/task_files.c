@@ -308,15 +308,10 @@ static bool check_plain_output(struct task_files *t, const char *name, char mess
         return job_fail(message, "output %.60s: %s", name, check.error);
     }
 
-    if (sse == SHOAL_SSE_REQUIRED) {
+    if (sse != SHOAL_SSE_OFF) {
         t->permanent = true;
         return job_fail(message, "output %.60s: the bucket's server-side encryption refuses plain text; " SSE_REMEDY,
                         name);
-    }
-    if (sse == SHOAL_SSE_DEFAULT) {
-        (void)snprintf(t->warning, sizeof(t->warning),
-                       "output %.60s is stored as plain text, although its bucket encrypts by default; " SSE_REMEDY,
-                       name);
     }
     return true;
 }

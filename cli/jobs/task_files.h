@@ -9,8 +9,7 @@ struct task_files {
     struct shoal *shoal;
     const struct shoal_attempt *attempt;
     const struct launch *launch;
-    bool permanent;                 /* another try would fail in the same way */
-    char warning[JOB_MESSAGE_SIZE]; /* about the collected outputs, or "" */
+    bool permanent; /* another try would fail in the same way */
 };
 
 /* Fetches and verifies the inputs, and creates the directories for the outputs. */

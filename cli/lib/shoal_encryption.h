@@ -43,10 +43,14 @@ struct shoal_op *shoal_check_plain(struct shoal *s, const char *name);
 
 /* SERVER-SIDE ENCRYPTION. With SHOAL_ENCRYPTION_KEYS, a handle uses the master keys of SSE-S3 in the file
  * $SHOAL_S3_SSE_KEYS_FILE, or in $SHOAL_S3_SSE_KEYS. shoal_get then decrypts. A put encrypts if its bucket has that
- * default, or if it replaces an encrypted object; uploads in parts, and plain copies from another bucket, are refused
- * then. Reading an object that the handle cannot decrypt gives SHOAL_ERR_DENIED, unless `raw` is set. Sizes are those
- * of the plain text, except with SHOAL_ENCRYPTION_READ_ONLY and SHOAL_ENCRYPTION_CIPHERTEXT. A file that a transaction
- * stores counts as a put. */
+ * default, or if it replaces an encrypted object. Reading an object that the handle cannot decrypt gives
+ * SHOAL_ERR_DENIED, unless `raw` is set. Sizes are those of the plain text, except with SHOAL_ENCRYPTION_READ_ONLY and
+ * SHOAL_ENCRYPTION_CIPHERTEXT. A file that a transaction stores counts as a put.
+ *
+ * In a bucket with sse=default or sse=required, a change that would add plain text fails with SHOAL_ERR_DENIED before
+ * any content is sent: a put without master keys, an upload in parts, a composition, or a copy of a plain file from
+ * another bucket. A change therefore waits for a lookup of its bucket, as in an encrypted one. Without master keys, one
+ * lookup serves for a second. SHOAL_ENCRYPTION_READ_ONLY and SHOAL_ENCRYPTION_CIPHERTEXT make no such check. */
 
 /* Whether the handle uses master keys, and one of those variables is set. */
 bool shoal_has_master_keys(struct shoal *s);
@@ -58,8 +62,7 @@ int shoal_stage_for(struct shoal *s, const char *staged_prefix, const char *fina
  * object. Each then sends its request only after a stat. A handle with master keys always does so, and the nodes do so
  * in a bucket with a default. */
 void shoal_protect_sse(struct shoal *s, bool protects);
-/* True for every handle: the nodes check each put. A put without master keys therefore needs no stat,
- * and shoal_op_warning reports each put of plain text into a bucket with a default. */
+/* True for every handle: the nodes check each put. A put without master keys therefore needs no stat. */
 bool shoal_nodes_check_puts(struct shoal *s);
 
 /* The keys are the files BUCKET.key in $SHOAL_BUCKET_KEYS, or else in the folder `buckets` beside the logins. These

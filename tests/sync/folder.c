@@ -8,7 +8,6 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/lib/shoal_storage.h"
 #include "cli/bucket/keys.h"
-#include "cli/bucket/sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/disk/digest_file.h"
@@ -411,7 +410,6 @@ REPLACE(uint64_t, shoal_skip_corrupt, struct shoal *s, bool skips) { return 0; }
 REPLACE(void, shoal_close, struct shoal *s) {}
 REPLACE(void, cli_disconnect, const struct cli_args *args, struct shoal *s) {}
 REPLACE(bool, bucket_keys_may_have, const char *name) { return false; }
-REPLACE(void, bucket_sse_warn_if_plain, struct shoal *s, const char *name) {}
 REPLACE(int, names_report_empty_folder, const struct cli_args *args, const char *folder) { return CLI_NOT_FOUND; }
 REPLACE(int, folder_find_layout, const struct tree *folder, bool *ret_is_fs) { *ret_is_fs = false; return CLI_DONE; }
 /* clang-format on */

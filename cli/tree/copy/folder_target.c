@@ -347,7 +347,6 @@ static int store_entry(void *ctx, struct pool_worker *worker, void *action) {
     } else {
         TRY(sync_entry(s, worker, entry, name));
     }
-    transfer_check_sse(t, worker->shoal, entry, name);
     transfer_done(t, action);
     return CLI_DONE;
 }

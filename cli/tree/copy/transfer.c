@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/bucket/sse.h"
 #include "cli/term/format.h"
 #include "cli/term/last_error.h"
 #include "node/base/name_escape.h"
@@ -288,19 +287,6 @@ static void print_action(struct transfer *t, const struct plan_action *action) {
     }
     t->has_listed = true;
     funlockfile(stdout);
-}
-
-void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, const char *name) {
-    const bool is_plain_file =
-        !entry->is_directory && !S_ISLNK(entry->metadata.mode) && entry->size > 0 && !entry->listed.has_sse;
-    if (!is_plain_file || !t->target_side.tree->swarm) {
-        return;
-    }
-    const bool was_checked = atomic_exchange(&t->has_checked_sse, true);
-    if (!was_checked) {
-        progress_clear(&t->progress);
-        bucket_sse_warn_if_plain(shoal, name);
-    }
 }
 
 /* A copy within one swarm moves only references. */

@@ -51,7 +51,7 @@ struct transfer {
     bool is_applied;
     char stage[TEMP_NAME_SIZE]; /* the start of the temporary names of staged entries */
     struct json_writer json;    /* valid with --json once an action is listed */
-    atomic_bool has_checked_sse, has_noted_error;
+    atomic_bool has_noted_error;
     atomic_ullong failed, skipped, removed, already_stored;
     atomic_ullong uploaded, sent; /* bytes of the stored files, and those that were sent for them */
 };
@@ -81,8 +81,6 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
 bool transfer_may_delete(struct transfer *t);
 /* Counts an action that has succeeded, and prints it with --verbose. Thread-safe. */
 void transfer_done(struct transfer *t, const struct plan_action *action);
-/* Call it when this source entry has been stored under a name. It warns of plain text at most once. Thread-safe. */
-void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, const char *name);
 /* Prints an error about a path below `root` and returns CLI_FAILED. Thread-safe. */
 int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause);
 const char *transfer_state_text(const struct tree_entry *entry); /* unless it is ENTRY_PRESENT */

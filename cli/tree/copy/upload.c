@@ -290,7 +290,6 @@ static int report_result(struct upload *u, const struct shoal_op *op, int rc, co
     u->size = stored->size;
     u->before = stored->deduplicated;
     u->sent = stored->sent;
-    u->has_warning = shoal_op_warning(op) != NULL;
     if (u->xattr_error) {
         upload_report_xattrs(u->path, u->xattr_error);
         return CLI_FAILED;

@@ -38,7 +38,6 @@ struct upload {
     struct shoal_version version;
     uint64_t size, before; /* its bytes, and how many of them were stored already */
     uint64_t sent;         /* bytes of content, in all attempts */
-    bool has_warning;      /* shoal_op_warning */
 };
 
 /* Opens the file or starts the command, and sets `opened`, the size and the metadata. */
