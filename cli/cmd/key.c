@@ -512,9 +512,8 @@ static int read_target(struct cli_args *args, const char *text, struct key_comma
     return CLI_END;
 }
 
-/* Spaces can be part of a secret, so its line stays as it is. */
 static int read_secret_key(struct cli_args *args, struct key_command *c) {
-    char typed[SECRET_INPUT_MAX];
+    char typed[SECRET_INPUT_MAX], space[S3_KEY_PROBLEM_SIZE];
     int error;
     if (!isatty(STDIN_FILENO)) {
         error = text_read(STDIN_FILENO, SECRET_INPUT_MAX, TEXT_LINES, &c->secret_key);
@@ -530,12 +529,9 @@ static int read_secret_key(struct cli_args *args, struct key_command *c) {
     }
 
     text_trim_lines(&c->secret_key);
-    const char *problem = s3_key_import_problem(c->access_key, c->secret_key.bytes);
+    const char *problem = s3_key_import_problem(c->access_key, c->secret_key.bytes, space);
     if (problem) {
         return cli_refuse(args, "key import: %s", problem);
-    }
-    if (s3_key_secret_is_padded(c->secret_key.bytes)) {
-        cli_warning(S3_PADDED_SECRET "; if that is a mistake, remove it and import again with --replace");
     }
     return CLI_END;
 }

@@ -8,7 +8,7 @@
 #include "cli/term/connect.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
-#include "cli/term/pasted_ticket.h"
+#include "node/text/pasted_ticket.h"
 #include "crypto/errors.h"
 
 #define NAMES_SIZE 512

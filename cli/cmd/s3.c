@@ -91,7 +91,7 @@ static int read_master_keys(struct cli_args *args, struct s3_command *c) {
     if (path && master_keys_read(path, &c->master_keys, cause) != 0) {
         return cli_refuse(args, "--sse-keys-file: %s", cause);
     }
-    if (has_text && !s3_master_keys_parse(text, &c->master_keys, cause)) {
+    if (has_text && !master_keys_parse(text, &c->master_keys, cause)) {
         return cli_refuse(args, S3_KEYS_VARIABLE ": %s", cause);
     }
     return CLI_END;

@@ -89,7 +89,7 @@ static int append_checked(struct sse_key_command *c, int fd, const struct text *
     int exit_code = CLI_DONE;
     if (old_size != (off_t)(mark_size + old->size) || mark_size + size > S3_KEY_FILE_MAX) {
         exit_code = report(c, "only a UTF-8 file below 64 KiB can be changed");
-    } else if (!s3_master_keys_parse(all, &c->keys, cause)) {
+    } else if (!master_keys_parse(all, &c->keys, cause)) {
         cli_error("%s is unchanged, because it would be invalid: %s", c->path, cause);
         exit_code = CLI_FAILED;
     } else if (s3_master_name_is_shared(&c->keys, c->name)) {

@@ -10,6 +10,7 @@
 
 #include "cli/term/parse.h"
 #include "crypto/check.h"
+#include "node/text/secret_text.h"
 #include "node/text/text.h"
 #include "node/uv/net_addr.h"
 
@@ -104,14 +105,17 @@ static bool is_repetitive(const uint8_t secret[ENROL_SECRET_SIZE]) {
 
 /* A recorded handshake lets an eavesdropper test guesses offline, so the format rules out passwords. */
 const char *enrol_read_swarm_secret(struct node_options *o, const char *value) {
-    char digits[HEX_SIZE(ENROL_SECRET_SIZE)] = "";
-    const char *start = value + strspn(value, BLANKS);
-    size_t size = strcspn(start, BLANKS);
-    if (size < sizeof(digits) && start[size + strspn(start + size, BLANKS)] == '\0') {
-        memcpy(digits, start, size);
+    char text[SECRET_FILE_MAX];
+    char *rest;
+    (void)snprintf(text, sizeof(text), "%s", value);
+    secret_text_clean(text);
+    const char *digits = strtok_r(text, BLANKS, &rest);
+    const bool has_more = digits && strtok_r(NULL, BLANKS, &rest);
+    o->has_secret = digits && !has_more && hex_decode(digits, ENROL_SECRET_SIZE, o->enrol.secret) == 0;
+    explicit_bzero(text, sizeof(text));
+    if (has_more) {
+        return "the swarm secret must be 64 hexadecimal digits, but has several words or lines; remove all other text";
     }
-    o->has_secret = hex_decode(digits, ENROL_SECRET_SIZE, o->enrol.secret) == 0;
-    explicit_bzero(digits, sizeof(digits));
     if (!o->has_secret) {
         return "the swarm secret must be 64 hexadecimal digits; " SECRET_REMEDY;
     }
@@ -124,11 +128,13 @@ const char *enrol_read_swarm_secret_file(struct node_options *o, const char *val
     if (error == EILSEQ) {
         return "this file is not UTF-8; save it as UTF-8";
     }
+    if (error == ENOENT && text.cause[0] != '\0') {
+        return TEXT_PADDED_PATH;
+    }
     if (error != 0) {
         return "no swarm secret can be read from this file: check its name and permissions";
     }
-    text_trim_lines(&text);
-    const char *problem = enrol_read_swarm_secret(o, text_trim(text.bytes));
+    const char *problem = enrol_read_swarm_secret(o, text.bytes);
     text_release(&text);
     return problem;
 }

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "cli/term/parse.h"
-#include "cli/term/pasted_ticket.h"
+#include "node/text/pasted_ticket.h"
 #include "cli/daemon/enrol_options.h"
 #include "cli/daemon/member_settings.h"
 #include "crypto/check.h"

@@ -11,6 +11,7 @@
 
 #include "cli/term/command.h"
 #include "node/system/system.h"
+#include "node/text/secret_text.h"
 #include "node/text/text.h"
 #include "crypto/digest.h"
 
@@ -54,10 +55,11 @@ static bool find_file(const char *path, char out[PATH_MAX]) {
     return true;
 }
 
-static bool parse_key(const char *text, struct shoal_job_secret *out) {
+static bool parse_key(char *text, struct shoal_job_secret *out) {
     char hex[TEXT_SIZE] = "";
     bool valid = false;
 
+    secret_text_clean(text);
     if (sscanf(text, " " TAG " %255s", hex) == 1) {
         valid = hex_decode(hex, sizeof(out->bytes), out->bytes) == 0;
     }
@@ -73,7 +75,7 @@ static bool read_key(int fd, const char *file, struct shoal_job_secret *out) {
 
     if (error != 0 || fstat(fd, &st) != 0) {
         cli_error("cannot read the job key %s: %s", file, text_strerror(&text, error ? error : errno));
-    } else if (!parse_key(text_trim(text.bytes), out)) {
+    } else if (!parse_key(text.bytes, out)) {
         cli_error("%s is not a job key; give the file that 'shoal job key' has created", file);
     } else if (S_ISREG(st.st_mode) && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
         cli_error("%s holds a secret key, but other users can access it; run 'chmod 600' on it", file);

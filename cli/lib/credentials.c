@@ -6,13 +6,14 @@
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
+#include "node/text/secret_text.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
 #define FORMAT_NAME "shoal-credentials-"
 #define FORMAT FORMAT_NAME "1"
-#define SPACES " \t\r\n\"'"
+#define SPACES " \n"
 #define ADDRESS_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]%"
 #define HEX_DIGITS ((size_t)64) /* of a key or an id */
 
@@ -171,7 +172,8 @@ int credentials_parse(const char *text, const char *source, struct lib_target *o
     if (error) {
         rc = lib_set_error(error == ENOMEM ? ERR_NOMEM : ERR_INVALID, "%s: %s", source, text_strerror(&plain, error));
     } else {
-        rc = parse_text(text_trim(plain.bytes), source, out);
+        secret_text_clean(plain.bytes);
+        rc = parse_text(plain.bytes, source, out);
     }
     text_release(&plain);
     return rc;

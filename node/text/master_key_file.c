@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
+#include "node/text/secret_text.h"
 #include "node/text/text.h"
 
 static const char *variable(const char *name) {
@@ -18,6 +19,19 @@ bool master_keys_are_set(void) {
     return variable(S3_KEYS_FILE_VARIABLE) || variable(S3_KEYS_VARIABLE);
 }
 
+bool master_keys_parse(const char *given, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]) {
+    struct text text;
+    const int cause = text_decode(given, strlen(given), TEXT_RAW_LINES, &text);
+    if (cause != 0) {
+        (void)snprintf(error, S3_KEYS_ERROR_SIZE, "%s", text_strerror(&text, cause));
+        return false;
+    }
+    secret_text_clean(text.bytes);
+    const bool parsed = s3_master_keys_parse(text.bytes, out, error);
+    text_release(&text);
+    return parsed;
+}
+
 int master_keys_read(const char *path, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]) {
     struct text text;
     const int cause = text_load(path, S3_KEY_FILE_MAX, &text);
@@ -25,7 +39,7 @@ int master_keys_read(const char *path, struct s3_master_keys *out, char error[S3
         (void)snprintf(error, S3_KEYS_ERROR_SIZE, "cannot read the file: %s", text_strerror(&text, cause));
         return cause == ENOMEM ? ERR_NOMEM : ERR_DENIED;
     }
-    const bool parsed = s3_master_keys_parse(text.bytes, out, error);
+    const bool parsed = master_keys_parse(text.bytes, out, error);
     text_release(&text);
     return parsed ? 0 : ERR_DENIED;
 }
@@ -44,7 +58,7 @@ static int read_keys(struct s3_master_keys *out, char error[MASTER_KEY_ERROR_SIZ
     int rc = 0;
     if (path) {
         rc = master_keys_read(path, out, cause);
-    } else if (!s3_master_keys_parse(given, out, cause)) {
+    } else if (!master_keys_parse(given, out, cause)) {
         rc = ERR_DENIED;
     }
     if (rc != 0) {

@@ -6,7 +6,9 @@
 
 #define MASTER_KEY_ERROR_SIZE 256
 
-/* As s3_master_keys_parse, for a file. Returns 0, ERR_DENIED or ERR_NOMEM. */
+/* As s3_master_keys_parse, for text as it was saved or pasted. */
+bool master_keys_parse(const char *given, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]);
+/* The same for a file. Returns 0, ERR_DENIED or ERR_NOMEM. */
 int master_keys_read(const char *path, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]);
 
 bool master_keys_are_set(void);

@@ -30,7 +30,7 @@ void text_release(struct text *t) {
 }
 
 const char *text_strerror(const struct text *t, int error) {
-    return error == EILSEQ ? t->cause : strerror(error);
+    return t->cause[0] != '\0' ? t->cause : strerror(error);
 }
 
 static void shorten(struct text *t, size_t size) {
@@ -257,9 +257,19 @@ int text_read(int fd, size_t size_max, enum text_form form, struct text *out) {
     return error;
 }
 
+/* An environment file with CRLF, or with a blank after the value, leaves that in the variable. */
+static bool is_padded(const char *path) {
+    const size_t size = strlen(path);
+    return size > 0 && (strchr(" \t\r\n", path[size - 1]) || blank_size(path) > 0);
+}
+
 int text_load(const char *path, size_t size_max, struct text *out) {
     *out = (struct text){0};
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    if (fd < 0 && errno == ENOENT && is_padded(path)) {
+        (void)snprintf(out->cause, sizeof(out->cause), TEXT_PADDED_PATH);
+        return ENOENT;
+    }
     if (fd < 0) {
         return errno;
     }

@@ -8,6 +8,7 @@
 #include <stddef.h>
 
 #define TEXT_CAUSE_SIZE 128
+#define TEXT_PADDED_PATH "no such file, and its path begins or ends with a blank or a line end; remove that"
 
 enum text_form {
     /* LF replaces CRLF and CR. Byte order marks at the start of lines and a final Ctrl-Z are dropped. */
@@ -22,7 +23,7 @@ enum text_form {
 struct text {
     char *bytes; /* owned and terminated */
     size_t size;
-    char cause[TEXT_CAUSE_SIZE]; /* of EILSEQ */
+    char cause[TEXT_CAUSE_SIZE]; /* of EILSEQ, and TEXT_PADDED_PATH; or empty */
 };
 
 int text_decode(const void *bytes, size_t size, enum text_form form, struct text *out);
@@ -31,7 +32,7 @@ int text_read(int fd, size_t size_max, enum text_form form, struct text *out);
 /* Reads the file at `path` as TEXT_LINES. */
 int text_load(const char *path, size_t size_max, struct text *out);
 void text_release(struct text *t);
-/* As strerror(3), but EILSEQ gives the line, the cause and the remedy. Call it before text_release. */
+/* As strerror(3), but with the cause and the remedy if they are known. Call it before text_release. */
 const char *text_strerror(const struct text *t, int error);
 
 /* Returns the text after any blanks, which include no-break and zero-width spaces. */

@@ -68,8 +68,9 @@ static int read_buckets(struct serve_declared *d) {
 int serve_declared_check(struct serve_declared *d) {
     struct serve_settings *settings = d->settings;
     const char *problem = NULL;
+    char space[S3_KEY_PROBLEM_SIZE];
     if (settings->access_key) {
-        problem = s3_key_import_problem(settings->access_key, settings->secret_key);
+        problem = s3_key_import_problem(settings->access_key, settings->secret_key, space);
     }
     if (problem) {
         return cli_refuse(d->args, "serve: %s", problem);
@@ -79,10 +80,6 @@ int serve_declared_check(struct serve_declared *d) {
     }
     if (problem) {
         return cli_refuse(d->args, "serve: SHOAL_KEYS%s: %s", settings->keys_file ? "_FILE" : "", problem);
-    }
-
-    if (settings->access_key && s3_key_secret_is_padded(settings->secret_key)) {
-        cli_warning_for("serve", S3_PADDED_SECRET "; if that is a mistake, remove it and restart");
     }
     return read_buckets(d);
 }

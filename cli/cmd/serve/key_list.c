@@ -6,8 +6,9 @@
 
 #include "cli/gateways/http/encoding.h"
 #include "cli/gateways/s3/buckets/bucket.h"
+#include "node/text/text.h"
 
-#define BLANKS " \t\r"
+#define BLANKS " \t"
 #define GRANTS_MAX 100
 #define GRANTS_TEXT_MAX 8192
 
@@ -85,7 +86,8 @@ static const char *parse_line(struct http_arena *arena, char *line, const char *
     if (!grants || strtok_r(NULL, BLANKS, &rest)) {
         return "expected three words: ACCESS_KEY SECRET_KEY BUCKET,...";
     }
-    const char *problem = s3_key_import_problem(key->access_key, key->secret_key);
+    char *space = http_arena_alloc(arena, S3_KEY_PROBLEM_SIZE);
+    const char *problem = s3_key_import_problem(key->access_key, key->secret_key, space);
     if (problem) {
         return problem;
     }
@@ -100,8 +102,7 @@ const char *serve_key_list_parse(struct http_arena *arena, const char *text, con
     char *rest = http_arena_printf(arena, "%s", text);
     *ret_first = NULL;
     for (unsigned number = 1; rest; number++) {
-        char *line = strsep(&rest, "\n");
-        line += strspn(line, BLANKS);
+        char *line = text_trim(strsep(&rest, "\n"));
         if (line[0] == '\0' || line[0] == '#') {
             continue;
         }

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/gateways/s3/objects/master_keys.h"
-#include "cli/term/pasted_ticket.h"
+#include "node/text/pasted_ticket.h"
 #include "cli/term/setting_args.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
@@ -250,17 +250,26 @@ bool serve_has_options(const struct serve_command_line *line) {
 
 /* ---- secrets ---------------------------------------------------------------------------------------------------- */
 
-/* The error omits the path, which may be the secret itself, given by mistake. */
+/* A variable is read like a file, from which it may have been filled. The error omits the path, which may be the secret
+ * itself, given by mistake. */
 static int load_secret(struct cli_args *args, struct serve_settings *s, const char *name, const char *path,
                        const char **value) {
     struct text text;
-    if (!path) {
+    if (!path && !*value) {
         return CLI_END;
     }
-    if (*value) {
+    if (path && *value) {
         return cli_refuse(args, "serve: set only one of %s and %s_FILE", name, name);
     }
-    const int error = text_load(path, SECRET_FILE_MAX, &text);
+    int error;
+    if (path) {
+        error = text_load(path, SECRET_FILE_MAX, &text);
+    } else {
+        error = text_decode(*value, strlen(*value), TEXT_LINES, &text);
+    }
+    if (error != 0 && !path) {
+        return cli_refuse(args, "serve: %s: %s", name, text_strerror(&text, error));
+    }
     if (error != 0) {
         return cli_refuse(args, "serve: cannot read the file that %s_FILE names: %s", name,
                           text_strerror(&text, error));

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/lib/shoal_encryption.h"
-#include "cli/term/pasted_ticket.h"
+#include "node/text/pasted_ticket.h"
 #include "crypto/bucket_key.h"
 #include "crypto/prefix.h"
 #include "node/text/text.h"

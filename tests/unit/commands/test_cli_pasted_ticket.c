@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/pasted_ticket.h"
+#include "node/text/pasted_ticket.h"
 #include "crypto/count_of.h"
 #include "tests/unit/test.h"
 

@@ -8,7 +8,7 @@
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/text/text.h"
+#include "node/text/secret_text.h"
 #include "node/system/system.h"
 
 #define IMPORT_ATTEMPTS_MAX 100
@@ -23,8 +23,20 @@ struct found_keys {
     bool was_used;
 };
 
-const char *s3_key_import_problem(const char *access_key, const char *secret_key) {
+static bool report_accident(const char *name, const char *text, char out[S3_KEY_PROBLEM_SIZE]) {
+    const char *accident = secret_text_accident(text);
+    if (!accident) {
+        return false;
+    }
+    (void)snprintf(out, S3_KEY_PROBLEM_SIZE, "invalid %s: %s", name, accident);
+    return true;
+}
+
+const char *s3_key_import_problem(const char *access_key, const char *secret_key, char space[S3_KEY_PROBLEM_SIZE]) {
     _Static_assert(S3_ACCESS_KEY_MAX == 128 && S3_SECRET_KEY_MAX == 128, "the messages name the limits");
+    if (report_accident("access key", access_key, space) || report_accident("secret key", secret_key, space)) {
+        return space;
+    }
     if (!s3_access_key_is_valid(access_key)) {
         return "an access key has 3 to 128 ASCII characters, without spaces and commas";
     }
@@ -32,14 +44,6 @@ const char *s3_key_import_problem(const char *access_key, const char *secret_key
         return "a secret key is one line of UTF-8 text with 8 to 128 bytes";
     }
     return NULL;
-}
-
-bool s3_key_secret_is_padded(const char *secret_key) {
-    char copy[S3_SECRET_KEY_MAX + 1];
-    (void)snprintf(copy, sizeof(copy), "%s", secret_key);
-    const bool is_padded = strlen(text_trim(copy)) < strlen(secret_key);
-    explicit_bzero(copy, sizeof(copy));
-    return is_padded;
 }
 
 __attribute__((format(printf, 3, 4))) static int fail(struct s3_key_imported *out, int rc, const char *format, ...) {
@@ -254,7 +258,7 @@ done:
 }
 
 int s3_key_import(struct shoal *shoal, const struct s3_key_import *import, struct s3_key_imported *out) {
-    CHECK(!s3_key_import_problem(import->access_key, import->secret_key));
+    CHECK(s3_access_key_is_valid(import->access_key) && s3_secret_key_is_valid(import->secret_key));
     for (int attempt = 0; attempt < IMPORT_ATTEMPTS_MAX; attempt++) {
         int rc = try_import(shoal, import, out);
         if (rc != SHOAL_PENDING) {

@@ -32,11 +32,9 @@ struct s3_key_imported {
     char why[S3_IMPORT_ERROR_SIZE]; /* after a failure: the cause and the remedy */
 };
 
-/* Returns the rule that the credentials break, which quotes neither of them, or NULL if they are valid. */
-const char *s3_key_import_problem(const char *access_key, const char *secret_key);
-/* Whether a valid secret begins or ends with a blank. That is usually a mistake, but clients may sign with it. */
-bool s3_key_secret_is_padded(const char *secret_key);
-#define S3_PADDED_SECRET "the secret key begins or ends with a blank, which every client must then include"
+#define S3_KEY_PROBLEM_SIZE 128
+/* Returns the rule that the credentials break, which quotes neither of them and may be in `space`, or NULL. */
+const char *s3_key_import_problem(const char *access_key, const char *secret_key, char space[S3_KEY_PROBLEM_SIZE]);
 
 /* Creates or updates the key, and writes nothing if it is already as requested. The credentials must be valid. It
  * blocks, and is safe to run in several processes at once. Returns 0, SHOAL_ERR_PRECONDITION if a stored key

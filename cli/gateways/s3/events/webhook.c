@@ -10,6 +10,7 @@
 #include "cli/curl/libcurl.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/text/secret_text.h"
 #include "node/text/text.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
@@ -81,10 +82,13 @@ static const char *read_authorization(const char *path, char out[HEADER_SIZE]) {
     while (*end >= ' ' && *end <= '~') {
         end++;
     }
-    const bool valid = end > token && *end == '\0';
+    const char *cause = secret_text_accident(token);
+    if (!cause && (end == token || *end != '\0')) {
+        cause = "it must hold one line of ASCII";
+    }
     (void)snprintf(out, HEADER_SIZE, "Authorization: %s%s", strchr(token, ' ') ? "" : "Bearer ", token);
     text_release(&text);
-    return valid ? NULL : "it must hold one line of ASCII";
+    return cause;
 }
 
 int s3_webhooks_check(struct cli_args *args, const struct s3_webhooks *webhooks) {

@@ -62,6 +62,8 @@ def _parse_options() -> argparse.Namespace:
     for name in ("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD", "AWS_DEFAULT_REGION"):
         if not os.environ.get(name, "").isprintable():  # The HTTP library's error would quote the signed header.
             parser.error(f"{name} contains an unprintable character, such as a carriage return; remove it")
+        if (value := os.environ.get(name, "")) != value.strip():
+            parser.error(f"{name} begins or ends with a space; remove it")
     if not 1 <= options.jobs <= JOBS_MAX:
         parser.error(f"--jobs must be from 1 to {JOBS_MAX}")
     return options

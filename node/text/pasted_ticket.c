@@ -1,5 +1,5 @@
 /* Finds a ticket in pasted text, which may have line breaks, quotes or a shell prompt around it. */
-#include "cli/term/pasted_ticket.h"
+#include "node/text/pasted_ticket.h"
 
 #include <ctype.h>
 #include <errno.h>
