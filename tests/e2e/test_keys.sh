@@ -64,15 +64,30 @@ stored_secret() { # NAME SECRET
     holds "the secret of $1" ".secret_key == \"$2\"" shoal 1 key show "$1" --secret --json
 }
 holds "import" ".name == \"abc\" and .access_key == \"abc\" and .created_by == \"local uid $(id -u)\"" \
-    import '\0357\0273\0277 spaces  \r\n' abc --json
-stored_secret abc ' spaces  '
+    import '\0357\0273\0277two  spaces\r\n' abc --json
+stored_secret abc 'two  spaces'
 expect 0 "a rule for it" shoal 1 key allow abc photos
-expect 0 "repeating an import" import ' spaces  ' abc
-for secret in 'password \n' ' password' 'password\0302\0240\r\n' 'password\0342\0200\0213'; do
-    refused 0 "ends with a blank" "a padded secret causes a warning" import "$secret" padded --replace
+expect 0 "repeating an import" import 'two  spaces' abc
+while IFS='|' read -r secret cause; do
+    refused 2 "invalid secret key: .*$cause" "the accident in $secret" import "$secret" padded
+done <<'END'
+password \n|ends with a space
+password\t\r\n|ends with a space or a tab
+\0357\0273\0277 password|begins with a space
+password\0302\0240\r\n|invisible
+pass\0342\0200\0213word|invisible
+password\0343\0200\0200|invisible
+"password"|in quotes
+'password'\n|in quotes
+\0342\0200\0234password\0342\0200\0235|in quotes
+export SHOAL_SECRET_KEY=password|name of a variable
+password # of the shop|comment
+END
+refused 2 "invalid access key: it ends with a space" "a padded access key" import password 'padded '
+for secret in '"pass"word' 'pass#word==' "'password\"" 'p\0303\0244ssword'; do
+    expect 0 "a secret may be $secret" import "$secret" padded --replace
 done
-expect 0 "its remedy" import 'pass word\r\n' padded --replace
-! grep blank "$work/stderr" || fail "a blank within a secret causes a warning"
+expect 0 "the remedy" import 'pass word\r\n' padded --replace
 expect 0 "blank lines around a secret" import '\n \npass word\n \t\n\n' padded
 refused 4 "another secret" "another secret" import 'password' abc
 holds "--replace keeps the rules" '.create_buckets and (.rights | length == 1)' import 'password' abc --replace --create-buckets --json

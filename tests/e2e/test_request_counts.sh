@@ -33,20 +33,21 @@ for i in $(seq 10 39); do
     echo "$i" >"tree/$i"
 done
 head -c 2500000 /dev/urandom >large
-for bucket in "flat" "files layout=fs" "warned sse=default"; do
+for bucket in "flat" "files layout=fs"; do
     # shellcheck disable=SC2086 # a name and a setting
     "$SHOAL" bucket create $bucket >said || fail "bucket create $bucket"
 done
 
-for bucket in implicit flat files warned; do
-    sends put=1 put tree/10 "$bucket/small"
-    sends put=1 put large "$bucket/large"
-    sends put=1 put --if-absent tree/10 "$bucket/new"
-    sends put=1 put - "$bucket/small" <tree/11
+# No content leaves the client before it knows whether the bucket encrypts. That response serves for a second, so on a
+# busy machine each file of a series may need its own.
+for bucket in implicit flat files; do
+    sends "bucket_key=1 put=1" put tree/10 "$bucket/small"
+    sends "bucket_key=1 put=1" put large "$bucket/large"
+    sends "bucket_key=1 put=1" put --if-absent tree/10 "$bucket/new"
+    sends "bucket_key=1 put=1" put - "$bucket/small" <tree/11
 done
-grep -q "has stored plain text" said || fail "no warning of plain text: $(cat said)"
-sends "buckets=1 put=30" put tree/* flat/named/
-sends "bucket_key=1 buckets=1 entries=1 keys=1 put=31" put -r tree flat/tree/
+sends "bucket_key=30 buckets=1 put=30" put tree/* flat/named/
+sends "bucket_key=30 buckets=1 entries=1 put=31" put -r tree flat/tree/
 sends "entries=1 health=1" sync tree flat/tree/ # nothing waits for the second
 sends "entries=1 get=30" get -r flat/tree/ back
 sends get=1 get flat/small small
@@ -54,7 +55,7 @@ sends get=1 cat flat/large
 sends stat=1 stat flat/small
 sends "entries=1" ls flat/
 sends "copy=1 stat=2" cp flat/small flat/copy
-sends "bucket_key=1 buckets=1 copy=1 keys=1 stat=2" mv flat/copy flat/moved
+sends "buckets=1 copy=1 stat=2" mv flat/copy flat/moved
 sends rm=1 rm flat/moved
 sends transact=1 kv put space key value
 sends keys=1 kv get space key

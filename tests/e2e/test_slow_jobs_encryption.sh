@@ -39,10 +39,12 @@ secret_is_on_node() {
     grep -rqFf "$shared/secret" -D skip "$work/1"
 }
 
-! write_file keyless strict/file 2>stderr || fail "sse=required accepts a plain output"
+for bucket in usual tree strict; do
+    ! write_file keyless "$bucket/file" 2>stderr || fail "$bucket accepts a plain output"
+    complains 'start the agent with SHOAL_S3_SSE_KEYS_FILE'
+    ! write_directory keyless "$bucket/directory/" 2>stderr || fail "$bucket accepts a plain directory"
+done
 ! secret_is_on_node || fail "a refused output has reached the node's disk"
-complains 'start the agent with SHOAL_S3_SSE_KEYS_FILE'
-! write_directory keyless strict/directory/ 2>stderr || fail "sse=required accepts a plain directory"
 expect 0 "an empty output needs no key" "$SHOAL" run --on keyless --out strict/empty -- touch strict/empty
 
 for bucket in usual tree strict; do
@@ -62,6 +64,4 @@ must_be_encrypted strict/file
 expect 0 "an output into an ordinary bucket" write_file keyed ordinary/file
 [ "$(stat_json 1 ordinary/file .encryption)" = null ] || fail "it is encrypted without a rule"
 secret_is_on_node || fail "the search does not find plain text"
-expect 0 "sse=default accepts a plain output" write_file keyless usual/plain
-complains 'warning: output usual/plain is stored as plain text'
 stop_agents

@@ -48,6 +48,13 @@ with_secret() { # SECRET
 }
 
 refused 2 '64 hexadecimal digits' 'a password is no secret' with_secret correct-horse-battery-staple
+refused 2 'several words' 'a secret with a comment' with_secret "$(new_secret) # new"
+for form in '"%s" ' "'%s'\r" '\357\273\277%s\302\240'; do # The secret is valid, so the next option is reached.
+    # shellcheck disable=SC2059 # the format is the input
+    refused 2 'exceeds' "a secret as $form" env SHOAL_SWARM_SECRET="$(printf "$form" "$(new_secret)")" \
+        "$SHOAL" node -d "$work/refused" --peers a,b --expect 3
+done
+refused 2 'ends with a blank' 'a padded path' node --swarm-secret-file "$work/secret "
 refused 2 'not random' 'a repetitive secret' with_secret "$(printf '0123456789abcdef%.0s' 1 2 3 4)"
 refused 2 'no swarm secret can be read' 'a secret in place of its file' node --swarm-secret-file "$(cat "$work/secret")"
 ! grep -qF "$(cat "$work/secret")" "$work/stderr" || fail 'the error repeats the secret'

@@ -77,8 +77,15 @@ bad 'needs both' SHOAL_ACCESS_KEY=
 bad 'only one of' SHOAL_SECRET_KEY=second-secret
 bad 'No such file' SHOAL_SECRET_KEY_FILE=missing
 bad '8 to 128' SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY=short
-run env SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY='padded secret ' SHOAL_BUCKETS=_ "$SHOAL" serve -d unused
-grep -q 'ends with a blank' "$work/stderr" || fail "a padded secret causes no warning: $(cat "$work/stderr")"
+printf 'padded secret \n' >padded
+bad 'secret key: it ends with a space' SHOAL_SECRET_KEY_FILE=padded
+bad 'secret key: it ends with a space' SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY='padded secret '
+bad 'secret key: it is in quotes' SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY='"quoted secret"'
+bad 'line 1: invalid secret key: it is in quotes' SHOAL_KEYS="wiki 'long-secret' wiki"
+bad 'its path begins or ends with a blank' SHOAL_SECRET_KEY_FILE='padded '
+# These credentials are valid, so the next setting is reached.
+bad 'not a bucket name' SHOAL_BUCKETS=_ SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY="$(printf '\357\273\277long-secret\r')" \
+    SHOAL_KEYS="$(printf '\357\273\277# comment\r\nwiki long-secret wiki\302\240\r')"
 bad 'not a bucket name' SHOAL_BUCKETS=photos,Backups
 bad 'line 2: expected three words' SHOAL_KEYS="$(printf '# comment\nwiki a long secret wiki')"
 bad 'declared twice' SHOAL_KEYS='admin long-secret wiki'

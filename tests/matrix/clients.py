@@ -90,7 +90,7 @@ class Client:
 
 class Command(Client):
     name = "command"
-    traits = {"bucket-key", "sse-key", "warns"}
+    traits = {"bucket-key", "sse-key"}
     stores = "colour", "type", "mode", "mtime"
     operations = {
         "write": ALL_CONDITIONS,
@@ -246,7 +246,7 @@ class Sync(Command):
 
 class Transaction(Command):
     name = "txn"
-    traits = {"bucket-key", "sse-key", "transaction", "warns"}
+    traits = {"bucket-key", "sse-key", "transaction"}
     stores = ()
     operations = {"write": "if_absent if_version", "remove": "if_version"}
     size_max = 32768 - 28  # Server-side encryption adds the rest.

@@ -33,13 +33,13 @@ def verify_rules(bed, kind, name):
 
 
 def verify_default_encryption(bed, kind, client, name):
-    """Only a client without the key may store plain text, and a command then warns."""
+    """Only the previous release may store plain text, if it lacks the key, and it then warns."""
     warnings = client.machine.warnings
     if kind.sse != "default" or S3(bed.admin).encryption(name):
         return
     assert not kind.gives_sse_key(client), "it is stored as plain text"
-    if "warns" in client.traits:
-        assert "plain" in warnings, "it is stored as plain text without a warning"
+    assert client.name == "previous", "it is stored as plain text"
+    assert "plain" in warnings, "it is stored as plain text without a warning"
 
 
 def write(bed, kind, writer):

@@ -126,7 +126,7 @@ class Kind:
         if self.gives_sse_key(client):
             return False
         return operation in ("read", "replace") or (
-            operation == "write" and self.sse == "required"
+            operation == "write" and self.sse != "customer"
         )
 
 

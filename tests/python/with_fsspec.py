@@ -506,8 +506,18 @@ class TestObjects(Fixtures):
     def test_a_client_with_master_keys_stages_no_plain_text(self, fs, monkeypatch):
         command("bucket", "create", "staged", "sse=default")
         monkeypatch.setenv("SHOAL_S3_SSE_KEYS", command("sse-key", "add", "-", "first").decode())
-        with pytest.raises(shoal.DeniedError, match="encrypts by default"), fs.transaction:
+        with pytest.raises(shoal.DeniedError, match="put the whole file"), fs.transaction:
             fs.open("staged/a", "wb")
+
+    def test_a_default_refuses_a_client_without_master_keys(self, fs):
+        fs.pipe("late/log", b"old")
+        command("bucket", "set", "late", "sse=default")
+        with pytest.raises(shoal.DeniedError, match="refuses plain text"):
+            fs.pipe("late/new", b"plain")
+        for mode in "wb", "ab":
+            with pytest.raises(shoal.DeniedError, match="refuses plain text"), fs.open("late/log", mode) as file:
+                file.write(b"plain")
+        assert fs.cat(fs.find("late")) == {"late/log": b"old"}
 
     def test_a_refused_part_does_not_reach_the_disk(self, fs):
         secret = os.urandom(32)

@@ -566,12 +566,14 @@ def test_folders_and_links_of_a_tree_need_no_key(small, keys, tmp_path):
     (tmp_path / "link").symlink_to("target")
     small.shoal("sync", tmp_path, f"{bucket}/top/", env=keys)
     assert small.run("cat", f"{bucket}/top/link").stdout == b"target"
-    (tmp_path / "new").write_bytes(b"new")
+    (tmp_path / "new").mkdir()
+    (tmp_path / "new/link").symlink_to("target")
     small.shoal("sync", tmp_path, f"{bucket}/top/")
 
 
-def test_an_empty_file_is_no_plain_text(small, tmp_path):
-    bucket = new_bucket(small, "sse=required")
+@pytest.mark.parametrize("mode", ["default", "required"])
+def test_an_empty_file_is_no_plain_text(small, tmp_path, mode):
+    bucket = new_bucket(small, f"sse={mode}")
     (tmp_path / "empty").touch()
     assert small.run("put", tmp_path / "empty", f"{bucket}/empty").returncode == 0
 
@@ -605,7 +607,7 @@ def test_sync_compares_the_plain_text(keyed, small, keys, layout, tmp_path):
 
 
 @pytest.mark.parametrize("layout", ["flat", "fs"])
-def test_plain_text_replaces_no_object_and_is_reported(keyed, small, keys, layout, tmp_path):
+def test_plain_text_replaces_no_object(keyed, small, keys, layout, tmp_path):
     bucket = new_bucket(small, f"layout={layout}")
     name, plain, folder = f"{bucket}/to/a", f"{bucket}/from/a", f"{bucket}/to/"
     (tmp_path / "to").mkdir()
@@ -632,25 +634,108 @@ def test_plain_text_replaces_no_object_and_is_reported(keyed, small, keys, layou
     small.shoal(*commands[0], env=keys)
     assert (read(keyed, bucket, "to/a"), stat_of(small, name)["encryption"]) == (b"plain", "SSE-S3")
 
-    small.shoal("bucket", "set", bucket, "sse=default")
-    small.shoal("put", tmp_path / "to/a", "outside/a")
-    assert b"would copy plain text" in small.run("mv", "outside/a", f"{bucket}/moved", env=keys).stderr
-    for _ in range(2):
-        assert small.run("cp", name, f"{bucket}/copy").stderr == b""
-    for command in commands:
-        small.shoal("rm", name)
+
+def sent_to_node(swarm: Swarm, *operations: str) -> int:
+    counts = re.findall(r'^shoal_operations_total{operation="(\w+)".* (\d+)$', swarm.shoal("metrics"), re.M)
+    return sum(int(count) for operation, count in counts if operation in operations)
+
+
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_a_default_refuses_plain_text(small: Swarm, keys: dict, layout: str, tmp_path: pathlib.Path) -> None:
+    bucket, secret, here = new_bucket(small, "sse=default", f"layout={layout}"), os.urandom(16).hex(), tmp_path / "here"
+    here.mkdir()
+    (here / "small").write_text(secret)
+    (here / "large").write_text(secret * 100000)
+    steps = json.dumps({"then": [{"file": f"{bucket}/txn", "text": secret}]}).encode()
+    commands = {
+        "small": ["put", here / "small", f"{bucket}/small"],
+        "large": ["put", here / "large", f"{bucket}/large"],
+        "pipe": ["put", "-", f"{bucket}/pipe"],
+        "put/small": ["put", "-r", f"{here}/.", f"{bucket}/put/"],
+        "sync/large": ["sync", here, f"{bucket}/sync/"],
+        **({"txn": ["txn"], "both/small": ["sync", "--two-way", here, f"{bucket}/both/"]} if layout == "flat" else {}),
+    }
+    for key, command in commands.items():
         result = small.run(*command, stdin=steps)
-        assert (result.returncode, result.stderr.count(b"has stored plain text")) == (0, 1), command
+        assert result.returncode != 0 and b"refuses plain text; set SHOAL_S3_SSE_KEYS_FILE" in result.stderr, command
+        assert small.run("stat", f"{bucket}/{key}").returncode == 3
+        small.shoal(*command, stdin=steps, env=keys)
+        assert stat_of(small, f"{bucket}/{key}")["encryption"] == "SSE-S3"
+    assert not is_on_disk(small, secret.encode())
+
+    before = sent_to_node(small, "put")
+    assert small.run("put", here / "small", here / "large", f"{bucket}/unsent/").returncode == 1
+    assert sent_to_node(small, "put") == before > 0
+
+
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_a_node_copies_no_plain_text_into_a_default(small: Swarm, keys: dict, layout: str) -> None:
+    bucket, outside = new_bucket(small, "sse=default", f"layout={layout}"), f"{new_bucket(small)}/from/"
+    source, target = f"{outside}a", f"{bucket}/a"
+    small.shoal("put", "-", source, stdin=b"plain")
+    commands = [["cp", source, target], ["mv", source, target], ["compose", target, source]]
+    commands += [[verb, "-r", outside, f"{bucket}/"] for verb in ("cp", "mv")]
+    for command, env in itertools.product(commands, [None, keys]):
+        result = small.run(*command, env=env)
+        assert (result.returncode, b"'shoal cat SOURCE... | shoal put - NAME'" in result.stderr) == (1, True), command
+    assert b"plain text; set SHOAL_S3" in small.run("sync", "--folders", outside, f"{bucket}/synced/").stderr
+    assert listing_of(small, bucket) == []
+    small.shoal("sync", "--folders", outside, f"{bucket}/synced/", env=keys)
+    assert stat_of(small, f"{bucket}/synced/a")["encryption"] == "SSE-S3"
+    small.shoal("put", "-", target, stdin=small.shoal("cat", source).encode(), env=keys)
+    small.shoal("cp", target, f"{outside}encrypted")
+    small.shoal("mv", f"{outside}encrypted", f"{bucket}/back")
+    assert small.shoal("cat", f"{bucket}/back", env=keys) == "plain"
+
+
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_files_from_before_a_default_stay_usable(small: Swarm, keys: dict, layout: str, tmp_path: pathlib.Path) -> None:
+    bucket, here, backup = new_bucket(small, f"layout={layout}"), tmp_path / "here", tmp_path / "backup"
+    here.mkdir()
+    (here / "a").write_bytes(b"plain")
+    small.shoal("sync", here, f"{bucket}/")
+    small.shoal("bucket", "set", bucket, "sse=default")
+    small.shoal("sync", here, f"{bucket}/")
+    small.shoal("backup", backup)
+    small.shoal("cp", f"{bucket}/a", f"{bucket}/b")
+    small.shoal("mv", f"{bucket}/b", f"{bucket}/c")
+    small.shoal("rm", f"{bucket}/a")
+    small.shoal("restore", backup, f"{bucket}/a")
+    assert small.shoal("cat", f"{bucket}/a", f"{bucket}/c") == "plainplain"
+
+    copy = ["restore", "--to-folder", f"{bucket}/copy/", backup, f"{bucket}/a"]
+    assert b"refuses plain text" in small.run(*copy).stderr
+    small.shoal(*copy, env=keys)
+    assert stat_of(small, f"{bucket}/copy/{bucket}/a")["encryption"] == "SSE-S3"
+
+
+def test_a_missing_bucket_key_keeps_content_from_the_node(small: Swarm, tmp_path: pathlib.Path) -> None:
+    bucket = f"safe-{next(NUMBERS)}"
+    small.shoal("bucket", "create", bucket, "--encrypt", env={"SHOAL_BUCKET_KEYS": str(tmp_path)})
+    before = sent_to_node(small, "put")
+    assert b"bucket key import" in small.run("put", "-", f"{bucket}/a", stdin=b"plain").stderr
+    assert sent_to_node(small, "put") == before
+    small.shoal("bucket", "rm", bucket)
+
+
+def test_master_keys_may_be_pasted(small: Swarm, key_file: pathlib.Path, keys: dict) -> None:
+    name, text = f"{new_bucket(small, 'sse=default')}/a", key_file.read_text().strip()
+    small.shoal("put", "-", name, stdin=b"text", env=keys)
+    for form in '"{}" ', "\u201c{}\u201d\r", "\ufeff{}\u00a0", "# keys\r{}\u200b":
+        assert small.shoal("cat", name, env={"SHOAL_S3_SSE_KEYS": form.format(text)}) == "text"
+    assert b"ends with a blank" in small.run("cat", name, env={"SHOAL_S3_SSE_KEYS_FILE": f"{key_file} "}).stderr
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK) or not shutil.which("fusermount3"), reason="needs FUSE")
 @pytest.mark.parametrize("layout", ["flat", "fs"])
-def test_a_mount_decrypts_or_warns(small, keys, layout, tmp_path):
+def test_a_mount_only_reads(small, keys, layout, tmp_path):
     bucket, data = new_bucket(small, "sse=default", f"layout={layout}"), content(2 * MIB + 3)
     small.shoal("put", "-", f"{bucket}/a", stdin=data, env=keys)
-    command = [SHOAL, "mount", "-d", small.data(1), "-f" if layout == "fs" else "-fr", bucket, tmp_path]
-    with subprocess.Popen(command, env={**os.environ, **keys}, stderr=subprocess.PIPE) as mount:
+    if layout == "fs":
+        assert b"add --read-only" in small.run("mount", bucket, tmp_path, env=keys).stderr
+    command = [SHOAL, "mount", "-d", small.data(1), "-f", "--read-only", bucket, tmp_path]
+    with subprocess.Popen(command, env={**os.environ, **keys}) as mount:
         try:
             wait_for("the mount", lambda: tmp_path.is_mount() or mount.poll() is not None)
             if not tmp_path.is_mount():
@@ -658,7 +743,6 @@ def test_a_mount_decrypts_or_warns(small, keys, layout, tmp_path):
             assert layout == "fs" or (tmp_path / "a").read_bytes() == data
         finally:
             mount.terminate()
-        assert (b"a mount stores plain text" in mount.stderr.read()) == (layout == "fs")
 
 
 def default_rows(swarm, bucket):
@@ -685,10 +769,8 @@ def test_commands_and_s3_set_the_same_default(keyed, small, safe):
 def test_a_default_of_release_0_4_moves_into_the_record(keyed, small, keys, safe):
     def put_encrypts():
         name = f"{safe}/{next(NUMBERS)}"
-        result = small.run("put", "-", name, stdin=b"data", env=keys)
-        encrypted = "encryption" in stat_of(small, name)
-        assert encrypted != (b"has stored plain text" in result.stderr)
-        return encrypted
+        small.shoal("put", "-", name, stdin=b"data", env=keys)
+        return "encryption" in stat_of(small, name)
 
     keyed.put_bucket_encryption(Bucket=safe, **by_default())
     assert put_encrypts()
@@ -758,7 +840,7 @@ def test_a_transaction_encrypts_as_a_put_does(small: Swarm, keyed: Any, keys: di
     assert b"28 bytes" in small.run("txn", stdin=json.dumps({"then": [step]}).encode(), env=keys).stderr
     assert not is_on_disk(small, secret.encode())
     keyless = small.run("txn", stdin=json.dumps({"then": [step]}).encode())
-    assert (keyless.returncode == 0, b"SHOAL_S3_SSE_KEYS_FILE" in keyless.stderr) == (mode == "default", True)
+    assert (keyless.returncode, b"SHOAL_S3_SSE_KEYS_FILE" in keyless.stderr) == (1, True)
 
 
 def test_a_gateway_uploads_parts_where_plain_text_is_refused(small: Swarm, keyed: Any) -> None:
@@ -845,24 +927,25 @@ def test_the_dashboard_decrypts_for_an_s3_key(
 
 
 @pytest.mark.parametrize("layout", ["flat", "fs"])
-def test_the_dashboard_warns_without_the_key_file(small: Swarm, tmp_path: pathlib.Path, layout: str) -> None:
+def test_the_dashboard_refuses_without_the_key_file(small: Swarm, tmp_path: pathlib.Path, layout: str) -> None:
     bucket = new_bucket(small, "sse=default", f"layout={layout}")
     with dashboard(small, tmp_path, "owner") as request:
-        assert b"warning" not in request("PUT", "content?name=ordinary/upload", b"text")[1]
+        assert request("PUT", "content?name=ordinary/upload", b"text")[0] == 200
         copy = json.dumps({"from": "ordinary/upload", "to": f"{bucket}/copy"}).encode()
-        for _, body in request("PUT", f"content?name={bucket}/a", b"text"), request("POST", "copy", copy):
-            assert f"bucket {bucket} encrypts by default" in json.loads(body)["warning"]
+        for status, body in request("PUT", f"content?name={bucket}/a", b"text"), request("POST", "copy", copy):
+            assert (status, b"refuses plain text" in body) == (403, True)
+    assert listing_of(small, bucket) == []
 
 
-def test_a_move_warns_as_soon_as_another_node_has_set_the_default(own_swarm: Swarm, tmp_path: pathlib.Path) -> None:
+def test_a_move_is_refused_as_soon_as_another_node_has_set_the_default(own_swarm: Swarm, tmp_path: pathlib.Path) -> None:
     with dashboard(own_swarm, tmp_path, "owner") as request:
         for layout in "flat", "fs":
             bucket = new_bucket(own_swarm, f"layout={layout}")
             for name in "ordinary/a", f"{bucket}/caches-the-kind":
                 assert request("PUT", f"content?name={name}", b"text")[0] == 200
             own_swarm.shoal("bucket", "set", bucket, "sse=default", node=2)
-            _, body = request("POST", "move", json.dumps({"from": "ordinary/a", "to": f"{bucket}/a"}).encode())
-            assert f"bucket {bucket} encrypts by default" in json.loads(body)["warning"]
+            status, body = request("POST", "move", json.dumps({"from": "ordinary/a", "to": f"{bucket}/a"}).encode())
+            assert (status, b"refuses plain text" in body) == (403, True)
 
 
 def test_the_changelog_finds_plain_objects(small: Swarm, keyed: Any) -> None:

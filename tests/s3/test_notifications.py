@@ -130,7 +130,9 @@ def test_rules_are_stored_or_refused(swarm: Swarm, notifier: Gateway, s3: Any, o
 
 def test_wrong_options_are_refused_without_their_values(swarm: Swarm, tmp_path: pathlib.Path) -> None:
     (tmp_path / "lines").write_text(f"{TOKEN}\nmore\n")
+    (tmp_path / "quoted").write_text(f'"{TOKEN}"\n')
     for options in (
+        ["--webhook=a=http://127.0.0.1:1/", f"--webhook-token-file=a={tmp_path}/quoted"],
         [f"--webhook=http://127.0.0.1:1/{TOKEN}"],
         [f"--webhook=a=ftp://127.0.0.1:1/{TOKEN}"],
         [f"--webhook-token-file=a={tmp_path}/lines"],
