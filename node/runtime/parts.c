@@ -11,18 +11,20 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "dht/members.h"
+#include "node/base/data_names.h"
 #include "node/base/remedy.h"
 
 const char *parts_key_name(enum parts_key key) {
-    static const char *const names[PARTS_KEYS] = {[PARTS_KEY_FOUNDING] = "identity.founding",
-                                                  [PARTS_KEY_JOINING] = "identity.joining",
-                                                  [PARTS_KEY_WHOLE] = "identity"};
+    static const char *const names[PARTS_KEYS] = {[PARTS_KEY_FOUNDING] = DATA_KEY_FOUNDING,
+                                                  [PARTS_KEY_JOINING] = DATA_KEY_JOINING,
+                                                  [PARTS_KEY_WHOLE] = DATA_KEY_WHOLE};
     CHECK(key < PARTS_KEYS);
     return names[key];
 }
 
 const char *parts_env_name(enum disk_env env) {
-    static const char *const names[DISK_ENVS] = {[DISK_LOG] = "log", [DISK_META] = "meta", [DISK_CHUNKS] = "chunks"};
+    static const char *const names[DISK_ENVS] = {
+        [DISK_LOG] = DATA_STORE_LOG, [DISK_META] = DATA_STORE_META, [DISK_CHUNKS] = DATA_STORE_CHUNKS};
     CHECK(env < DISK_ENVS);
     return names[env];
 }

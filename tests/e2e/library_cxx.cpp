@@ -1,6 +1,7 @@
 // Uses every installed header and every macro that builds a struct. Prints the headers' and the library's release.
 #include <shoal.h>
 #include <shoal_encryption.h>
+#include <shoal_tree.h>
 #include <shoal_gateway.h>
 #include <shoal_jobs.h>
 #include <shoal_storage.h>

@@ -102,8 +102,7 @@ BEGIN {
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/proc/descendants.c", "node/base/backoff.h")
-    except("cli/tree/disk/node_guard.h", "node/port/disk.h")
-    except("cli/tree/disk/node_guard.c", "node/runtime/parts.h")
+    except("cli/lib/local_tree.c", "cli/tree/disk/node_guard.h cli/tree/disk/secret_file.h cli/tree/list/ignore_text.h cli/tree/plan/own_names.h")
     except("cli/backup/merge_buckets.c", "cli/gateways/s3/auth/policy.h")
     except("cli/backup/merge_keys.c", "cli/gateways/s3/auth/key_admin.h")
     except("cli/backup/merge_spaces.c", "cli/gateways/etcd/hidden_keys.h")

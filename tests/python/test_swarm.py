@@ -57,7 +57,7 @@ class Buckets(Case):
         self.assertRaises(shoal.DeniedError, c.get, self.file)
         self.assertRaisesRegex(shoal.DeniedError, "plain text would replace", c.put, self.file, b"plain")
 
-    def test_default_encryption_applies_or_warns(self):
+    def test_default_encryption_applies_or_refuses(self):
         c, keys = self.client, command("sse-key", "add", "-", "first").decode()
         c.create_bucket(self.name)
         c.set_bucket_sse(self.name, "default")
@@ -73,7 +73,7 @@ class Buckets(Case):
             name = f"{self.name}/{store.__name__}"
             with self.subTest(name), warnings.catch_warnings(action="error"):
                 store(name, b"")
-                self.assertWarnsRegex(RuntimeWarning, "plain text; .* SHOAL_S3_SSE_KEYS_FILE", store, name, b"plain")
+                self.assertRaisesRegex(shoal.DeniedError, "plain text; .* SHOAL_S3_SSE_KEYS_FILE", store, name, b"plain")
                 with mock.patch.dict(os.environ, SHOAL_S3_SSE_KEYS=keys):
                     store(name, b"secret")
                     self.assertEqual((c.get(name), c.stat(name).encryption), (b"secret", "SSE-S3"))

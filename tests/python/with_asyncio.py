@@ -6,8 +6,10 @@ import random
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import unittest
+from pathlib import Path
 
 import shoal
 from common import LIMIT, MIB, frozen_node
@@ -55,6 +57,16 @@ class Client(unittest.IsolatedAsyncioTestCase):
                 piece = await cancel_soon(file.read(3 * MIB), delay)
                 got, delay = (got + piece, delay) if piece else (got, delay * 2)
             self.assertTrue(got == content)
+
+    async def test_trees(self):
+        top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (top / "in").mkdir()
+        for name, text in (".shoalignore", "*.env"), ("a.env", ""), ("key", "text"):
+            (top / "in" / name).write_text(text)
+        (top / "in/key").chmod(0o600)
+        self.assertEqual(await self.client.upload_tree(top / "in", self.name), 2)
+        self.assertEqual(await self.client.download_tree(self.name, top / "out"), 2)
+        self.assertEqual((top / "out/key").stat().st_mode & 0o777, 0o600)
 
     async def test_keys_and_locks(self):
         c, threads = self.client, threading.active_count()

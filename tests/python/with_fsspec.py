@@ -509,6 +509,31 @@ class TestObjects(Fixtures):
         with pytest.raises(shoal.DeniedError, match="put the whole file"), fs.transaction:
             fs.open("staged/a", "wb")
 
+    def test_trees_follow_the_rules_of_the_commands(self, fs, tmp_path):
+        source = tmp_path / "in"
+        (source / "diary").mkdir(mode=0o700, parents=True)
+        texts = {".shoalignore": "*.env", "a.env": "", "login": remote_credentials(), "key": "k", "diary/page": "p"}
+        for path, text in texts.items():
+            (source / path).write_text(text)
+        (source / "key").chmod(0o600)
+        for n, (pattern, transaction) in enumerate([("", False), ("/*", False), ("/", True)]):
+            with pytest.warns(RuntimeWarning, match="login: holds a secret"):
+                with fs.transaction if transaction else contextlib.nullcontext():
+                    fs.put(f"{source}{pattern}", f"rules/{n}", recursive=True)
+            assert fs.find(f"rules/{n}") == [f"rules/{n}/{path}" for path in (".shoalignore", "diary/page", "key")]
+            fs.pipe(f"rules/{n}/b.env", b"stored")
+            fs.get(f"rules/{n}", f"{tmp_path}/{n}", recursive=True)
+            modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in (tmp_path / f"{n}").iterdir()}
+            assert (modes["key"], modes["diary"], "b.env" in modes) == (0o600, 0o700, False)
+        fs.put(str(source / "a.env"), "rules/named")
+        fs.get("rules/0/b.env", f"{tmp_path}/0")
+        assert fs.exists("rules/named") and (tmp_path / "0/b.env").exists()
+
+    def test_a_cache_stores_no_mode(self, fs):
+        with fsspec.open("simplecache::shoal://rules/cached", "wb") as file:
+            file.write(b"text")
+        assert fs.client.stat("rules/cached").mode == 0
+
     def test_a_default_refuses_a_client_without_master_keys(self, fs):
         fs.pipe("late/log", b"old")
         command("bucket", "set", "late", "sse=default")

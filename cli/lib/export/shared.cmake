@@ -1,6 +1,6 @@
 # libshoal.so. The program links the same code through the internal archive shoal_lib.
 set(export ${CMAKE_CURRENT_LIST_DIR})
-set(library_parts shoal_text shoal_system shoal_jobs shoal_mount shoal_client shoal_verdict shoal_wire shoal_raft shoal_dht shoal_base shoal_crypto)
+set(library_parts shoal_tree_rules shoal_text shoal_system shoal_jobs shoal_mount shoal_client shoal_verdict shoal_wire shoal_raft shoal_dht shoal_base shoal_crypto)
 foreach(part shoal_lib ${library_parts})
   target_compile_options(${part} PRIVATE -fPIC -fno-semantic-interposition -ffunction-sections -fdata-sections)
 endforeach()

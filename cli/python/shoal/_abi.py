@@ -38,6 +38,10 @@ GREATER = 3
 WATCH_KEY = 1
 WATCH_RESET = 2
 WATCH_PROGRESS = 3
+TREE_TAKEN = 0
+TREE_SECRET = 2
+TREE_NODE = 3
+TREE_SYNC_STATE = 4
 
 
 class Node(Structure):
@@ -230,18 +234,18 @@ class Meta(Structure):
     ]
 
 
-class Digest(Structure):
-    _fields_ = [
-        ("bytes", c_uint8 * 32),
-    ]
-
-
 class Attributes(Structure):
     _fields_ = [
         ("mode", c_uint32),
         ("mtime_ns", c_uint64),
         ("user", POINTER(c_uint8)),
         ("user_size", c_size_t),
+    ]
+
+
+class Digest(Structure):
+    _fields_ = [
+        ("bytes", c_uint8 * 32),
     ]
 
 
@@ -768,4 +772,11 @@ FUNCTIONS: dict[str, list[Any]] = {
     "shoal_bucket_set_storage": [c_void_p, c_void_p, c_char_p, POINTER(StoragePolicy)],
     "shoal_stored_size": [c_void_p, c_void_p, c_char_p, POINTER(Version)],
     "shoal_stored_size_result": [c_int, c_void_p, POINTER(c_uint64), POINTER(c_bool)],
+    "shoal_local_attributes": [c_int, c_char_p, POINTER(Attributes)],
+    "shoal_local_permissions": [c_int, POINTER(Attributes)],
+    "shoal_check_local_directory": [c_int, c_void_p, c_char_p],
+    "shoal_tree_open": [c_int, c_void_p, c_char_p, c_bool, POINTER(c_void_p)],
+    "shoal_tree_close": [None, c_void_p],
+    "shoal_tree_judge": [c_int, c_void_p, c_char_p, c_bool, POINTER(c_int)],
+    "shoal_tree_add_rules": [c_int, c_void_p, c_char_p, c_char_p, c_size_t],
 }

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from . import _abi, _convert
+from . import _abi, _convert, _local
 from ._handle import Handle, Operation
 from ._pin import MEMORY_MAX, PINS_MAX, Pin, next_piece
 from .errors import ClosedError, CorruptError, InvalidError, NotFoundError, StaleError, UnavailableError
-from .file_info import FileInfo, take_info
+from .file_info import FileInfo, copy_info, take_info
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
@@ -55,7 +55,9 @@ class Download(io.RawIOBase):
         self._corruption: CorruptError | None = None
         self._op = self._start(version, length, timeout=timeout)
         try:
-            self.info = take_info(self._op)
+            self.info, self.permissions = self._op.take(
+                "shoal_file_info", _abi.File, lambda file: (copy_info(file), _local.permissions_of(file))
+            )
         except BaseException:
             self._stop()
             raise
@@ -234,8 +236,25 @@ class Reader(io.BufferedReader):
         return _StoredName(name) if os.path.exists(name) else name
 
 
-def save(handle: Handle, download: Download, path: _convert.FilePath) -> None:
-    """Replaces a regular file only with complete and durable content. Writes into anything else, such as a pipe."""
+def _inherit(fd: int, old_path: str, permissions: int | None) -> None:
+    """Gives a new file the owner of the one that it replaces, and its permissions unless there are others."""
+    old = os.stat(old_path)
+    if permissions is None:
+        permissions = _local.attributes_of(old_path).mode & 0o777
+    for user in old.st_uid, -1:  # only root can give a file away
+        with suppress(OSError):
+            os.fchown(fd, user, old.st_gid)
+    if os.fstat(fd).st_gid != old.st_gid:  # another group gets only what the old one and all others had alike
+        common = permissions & permissions >> 3 & stat.S_IRWXO
+        permissions = permissions & stat.S_IRWXU | common << 3 | common
+    os.fchmod(fd, permissions)
+
+
+def save(handle: Handle, download: Download, path: _convert.FilePath, *, restores_mode: bool = False) -> None:
+    """Replaces a regular file only with complete and durable content. Writes into anything else, such as a pipe.
+
+    A new file gets the stored permissions less the umask. A replaced one keeps its own, unless `restores_mode` is set.
+    """
     try:
         mode = os.stat(path).st_mode
     except FileNotFoundError:
@@ -245,12 +264,14 @@ def save(handle: Handle, download: Download, path: _convert.FilePath) -> None:
             device.writelines(download.pieces())
         return
     target = os.path.realpath(path)
+    _local.refuse_data_directory(handle, os.path.dirname(target))
     temporary = os.path.join(os.path.dirname(target), f".shoal-{secrets.token_hex(8)}")
-    permissions = 0o666 if mode is None else mode & 0o777
+    stored = 0o666 if download.permissions is None else download.permissions
+    permissions = stored if mode is None else 0o600
     try:
         with open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, permissions)) as file:
             if mode is not None:
-                os.fchmod(file.fileno(), permissions)  # the umask may have removed some
+                _inherit(file.fileno(), target, download.permissions if restores_mode else None)
             file.writelines(download.pieces())
             file.flush()
             handle.offload(lambda: os.fsync(file.fileno()))

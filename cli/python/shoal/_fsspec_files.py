@@ -104,6 +104,7 @@ class StagedFile(WriteFile):
 
     def __init__(self, handle: Handle, name: str, *, base: FileInfo | None, if_absent: bool, autocommit: bool) -> None:
         self._op = None
+        self.attributes = _abi.Attributes()  # of a file without a base
         self._base, self._must_be_absent, self._autocommit = base, if_absent, autocommit
         with handle.request("shoal_upload_begin", _convert.text(name), None) as op:
             self._upload = _convert.version(take_info(op).version)
@@ -136,6 +137,7 @@ class StagedFile(WriteFile):
         name = _convert.text(self.name)
         if not self._base:
             part, options = _abi.Piece(length=size, part=1), change_options(if_absent=self._must_be_absent)
+            options.attributes = self.attributes
             return self._handle.request("shoal_upload_complete", name, self._upload, ctypes.byref(part), 1, options)
 
         version = self._base.version

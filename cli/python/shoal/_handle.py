@@ -52,10 +52,15 @@ class Handle:
         if self.closed:
             raise ClosedError("the client is closed")
 
-    def stale_age(self) -> float:
+    def call(self, function: str, *arguments: object) -> int:
+        """Calls a function of the handle that starts no operation."""
         with self._mutex:
             self.check()
-            age_ms: int = self.lib.shoal_stale_age(self.pointer)
+            result: int = getattr(self.lib, function)(self.pointer, *arguments)
+        return result
+
+    def stale_age(self) -> float:
+        age_ms = self.call("shoal_stale_age")
         return math.inf if age_ms == _abi.AGE_UNKNOWN else age_ms / 1000
 
     def start(self, function: str, *arguments: object, timeout: float | None = None) -> "Operation":

@@ -5,7 +5,7 @@ import os
 from collections.abc import Iterator, Sequence
 from typing import Literal, Unpack, overload
 
-from . import _abi, _convert
+from . import _abi, _convert, _local
 from ._download import Download, Reader, save
 from ._handle import Handle
 from ._upload import PIECE_SIZE, Source, TextWriter, Writer, upload
@@ -158,12 +158,16 @@ class Files:
         timeout: float | None = None,
         **options: Unpack[PutOptions],
     ) -> FileInfo:
-        """Stores a local file, or the rest of any object with read(). A seekable one survives a failover."""
+        """Stores a local file with its mode and time, or the rest of any object with read().
+
+        A seekable source survives a failover.
+        """
         change = change_options(**options)
         if not isinstance(source, str | os.PathLike):
             _refuse_folder(name)
             return upload(self._handle, source, name, change, timeout)
         with open(source, "rb") as file:
+            change.attributes = _local.attributes_of(source)
             return upload(self._handle, file, _target_name(name, os.fspath(source)), change, timeout)
 
     def download(
@@ -175,7 +179,10 @@ class Files:
         timeout: float | None = None,
         raw: bool = False,
     ) -> FileInfo:
-        """Writes a file to a local path or into a directory. The old content stays if the download fails."""
+        """Writes a file to a local path or into a directory. The old content stays if the download fails.
+
+        A new file gets the stored mode less the umask, and a replaced one keeps its mode.
+        """
         if os.path.isdir(path) or os.fspath(path).endswith("/"):
             path = os.path.join(path, name.rpartition("/")[2])
         with Download(self._handle, name, version, timeout=timeout, raw=raw) as download:

@@ -4,6 +4,7 @@ import asyncio
 import errno
 import os
 import posixpath
+import shutil
 import sys
 import threading
 from collections.abc import Iterator, Sequence
@@ -11,14 +12,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import fsspec  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
-from . import _convert
+from . import _convert, _local
 from ._block_cache import BlockCachedFile
 from ._failed_writes import is_called_by, is_cleanup
 from ._fsspec_files import CompressedFile, ReadFile, StagedFile, WriteFile
+from ._fsspec_trees import Pair, select_downloads, select_uploads
 from ._literal_paths import LiteralForLibraries, paths_are_literal
 from ._upload import warn_of_interruption
 from .client import Client, connect
@@ -29,6 +32,7 @@ Entry = dict[str, Any]
 
 RANGES_AT_ONCE = 16
 _FSSPEC_OPTIONS = {"asynchronous", "loop", "use_listings_cache", "listings_expiry_time", "max_paths", "auto_mkdir"}
+_CACHE_WRITERS = ("LocalTempFile.commit", "WriteCachedTransaction.complete", "WholeFileCacheFileSystem.commit_many")
 
 
 def _directory(name: str) -> Entry:
@@ -404,34 +408,106 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         else:
             self.client.put(self._file_name(path), value, if_absent=mode == "create")
 
-    def put_file(
-        self, lpath: str, rpath: str, callback: Any = fsspec.callbacks.NoOpCallback(), mode: str = "overwrite", **_: Any
+    def put(
+        self,
+        lpath: Any,
+        rpath: Any,
+        recursive: bool = False,
+        callback: Any = fsspec.callbacks.NoOpCallback(),
+        maxdepth: int | None = None,
+        **options: Any,
     ) -> None:
-        if os.path.isdir(lpath):
-            if "/" in self._strip_protocol(rpath):
-                self.mkdir(rpath)
+        """Directories and patterns follow the rules of Client.upload_tree(). Files that the caller names are stored."""
+        pairs: list[Pair] = []
+        super().put(lpath, rpath, recursive, maxdepth=maxdepth, planned=pairs)
+        if not (isinstance(lpath, list) and isinstance(rpath, list)):
+            pairs = select_uploads(self.client._handle, lpath, pairs)
+        super().put([local for local, _ in pairs], [name for _, name in pairs], callback=callback, **options)
+
+    def put_file(
+        self,
+        lpath: str,
+        rpath: str,
+        callback: Any = fsspec.callbacks.NoOpCallback(),
+        mode: str = "overwrite",
+        planned: list[Pair] | None = None,
+        **_: Any,
+    ) -> None:
+        """Stores the file with its mode, or only adds the pair to `planned`."""
+        if planned is not None:
+            planned.append((lpath, rpath))
+        elif os.path.isdir(lpath):
+            self._put_directory(lpath, self._strip_protocol(rpath))
         elif (error := sys.exception()) and is_cleanup(error) and is_called_by("LocalTempFile.close"):
             os.remove(lpath)  # The cache would serve its partial file.
             warn_of_interruption(self._file_name(rpath), error)
-        elif self._intrans:
-            super().put_file(lpath, rpath, callback=callback, mode=mode)
         else:
             callback.set_size(os.path.getsize(lpath))
-            callback.absolute_update(self.client.upload(lpath, self._file_name(rpath), if_absent=mode == "create").size)
+            callback.absolute_update(self._upload(lpath, self._file_name(rpath), if_absent=mode == "create"))
 
-    def get(self, rpath: Any, lpath: Any, *arguments: Any, **options: Any) -> None:
+    def _put_directory(self, lpath: str, name: str) -> None:
+        if "/" in name and _local.is_private(_local.attributes_of(lpath)):
+            self.client._store_folder(lpath, f"{name}/")
+        elif "/" in name:
+            self.mkdir(name)
+
+    def _upload(self, lpath: str, name: str, *, if_absent: bool) -> int:
+        """Returns the size. The mode of a cache's temporary file says nothing about the content."""
+        has_mode = not any(map(is_called_by, _CACHE_WRITERS))
+        with open(lpath, "rb") as source:
+            if not self._intrans:
+                return self.client.upload(lpath if has_mode else source, name, if_absent=if_absent).size
+            with self.open(name, "xb" if if_absent else "wb") as file:
+                if has_mode:
+                    file.attributes = _local.attributes_of(lpath)
+                shutil.copyfileobj(source, file)
+                return int(file.tell())
+
+    def get(
+        self,
+        rpath: Any,
+        lpath: Any,
+        recursive: bool = False,
+        callback: Any = fsspec.callbacks.NoOpCallback(),
+        maxdepth: int | None = None,
+        **options: Any,
+    ) -> None:
+        """Folders and patterns follow the rules of Client.download_tree()."""
         self._refuse_ambiguous_source(rpath)
-        super().get(rpath, lpath, *arguments, **options)
+        pairs: list[Pair] = []
+        super().get(rpath, lpath, recursive, maxdepth=maxdepth, planned=pairs)
+        is_pattern = isinstance(rpath, str) and fsspec.core.has_magic(rpath)
+        if not isinstance(lpath, list) and (recursive or is_pattern):
+            pairs, options["in_tree"] = select_downloads(self, lpath, pairs), True
+        super().get([name for _, name in pairs], [local for local, _ in pairs], callback=callback, **options)
 
-    def get_file(self, rpath: str, lpath: Any, callback: Any = fsspec.callbacks.NoOpCallback(), **options: Any) -> None:
-        """The local file keeps its old content unless the whole download succeeds."""
-        if isinstance(lpath, str | os.PathLike):
-            _refuse_unsafe_path(self._strip_protocol(rpath), lpath)
-        if not isinstance(lpath, str | os.PathLike) or options.get("outfile") or self.isdir(rpath):
+    def get_file(
+        self,
+        rpath: str,
+        lpath: Any,
+        callback: Any = fsspec.callbacks.NoOpCallback(),
+        planned: list[Pair] | None = None,
+        in_tree: bool = False,
+        **options: Any,
+    ) -> None:
+        """The local file keeps its old content unless the whole download succeeds. `planned` is as in put_file()."""
+        name, is_path = self._strip_protocol(rpath), isinstance(lpath, str | os.PathLike)
+        if is_path:
+            _refuse_unsafe_path(name, lpath)
+        if planned is not None:
+            planned.append((lpath, rpath))
+            return
+        if not is_path or options.get("outfile"):
             super().get_file(rpath, lpath, callback=callback, **options)
             return
-        os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
-        size = self.client.download(self._file_name(rpath), lpath).size
+        if self.isdir(rpath):
+            self.client._restore_folder(f"{name}/", lpath)
+            return
+        if in_tree:
+            size = self.client._restore_file(self._file_name(rpath), Path(lpath))
+        else:
+            os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
+            size = self.client.download(self._file_name(rpath), lpath).size
         callback.set_size(size)
         callback.absolute_update(size)
 

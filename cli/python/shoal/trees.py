@@ -5,8 +5,10 @@ import stat
 from collections.abc import Iterator
 from pathlib import Path
 
-from . import _convert
+from . import _abi, _convert, _local
+from ._download import Download, save
 from .errors import InvalidError, NotFoundError
+from .file_info import change_options
 from .files import Files
 
 _REMEDY = "use 'shoal put -r' and 'shoal get -r', which keep links and special files"
@@ -18,49 +20,95 @@ def _folder(name: str) -> str:
     return name if name.endswith("/") else f"{name}/"
 
 
-def _scan(directory: Path, folder: str) -> Iterator[tuple[Path | None, str]]:
-    """Yields each file with its name, and each empty directory without a path."""
+def _scan(tree: _local.Tree, directory: Path, prefix: str) -> Iterator[tuple[Path, str]]:
+    """Yields each file with its path in the tree. An empty or private directory has a path that ends in a slash."""
+    is_empty = True
     for path in sorted(directory.iterdir()):
-        mode = path.lstat().st_mode
+        mode, relative = path.lstat().st_mode, prefix + path.name
+        if not tree.takes(relative, is_directory=stat.S_ISDIR(mode)):
+            continue
+        is_empty = False
         if stat.S_ISDIR(mode):
-            inner = f"{folder}{path.name}/"
-            yield from list(_scan(path, inner)) or [(None, inner)]
+            yield from _scan(tree, path, f"{relative}/")
         elif stat.S_ISREG(mode):
-            yield path, folder + path.name
+            yield path, relative
         else:
             raise InvalidError(f"{path} is neither a regular file nor a directory; {_REMEDY}")
+    if (is_empty and prefix) or _local.is_private(_local.attributes_of(directory)):
+        yield directory, prefix
 
 
 class Trees(Files):
-    """These methods copy one file at a time, without permissions or times, and remove nothing."""
+    """These methods copy one file at a time, with its permissions, and remove nothing.
 
-    def upload_tree(self, directory: _convert.FilePath, folder: str) -> int:
+    As the commands do, they leave out the paths that a .shoalignore names, unless `ignore` is false. They also leave
+    out data directories and files with a secret of Shoal, each with a RuntimeWarning.
+    """
+
+    def upload_tree(self, directory: _convert.FilePath, folder: str, *, ignore: bool = True) -> int:
         """Stores the content of a local directory in a folder, and returns the number of files."""
-        entries = list(_scan(Path(directory), _folder(folder)))
-        for path, name in entries:
-            if path:
-                self.upload(path, name)
-            else:
-                self.put(name, b"")
-        return sum(path is not None for path, _ in entries)
+        folder = _folder(folder)
 
-    def download_tree(self, folder: str, directory: _convert.FilePath) -> int:
+        def scan() -> list[tuple[str, Path]]:  # It owns the rules, because it outlasts a cancelled coroutine.
+            with _local.Tree(self._handle, directory, ignore=ignore) as tree:
+                return sorted((folder + relative, path) for path, relative in _scan(tree, Path(directory), ""))
+
+        entries = self._handle.offload(scan)
+        for name, path in entries:
+            if name.endswith("/"):
+                self._store_folder(path, name)
+            else:
+                self.upload(path, name)
+        return sum(not name.endswith("/") for name, _ in entries)
+
+    def _store_folder(self, directory: _convert.FilePath, name: str) -> None:
+        if name.count("/") == 1:  # a bucket has no mode
+            return
+        change = change_options()
+        change.attributes = _local.attributes_of(directory)
+        self._change("shoal_put_bytes", change, _convert.text(name), b"", 0)
+
+    def download_tree(self, folder: str, directory: _convert.FilePath, *, ignore: bool = True) -> int:
         """Writes the content of a folder into a local directory, and returns the number of files."""
-        folder, entries = _folder(folder), []
+        folder = _folder(folder)
+        entries: dict[str, tuple[str, int]] = {}
         for info in self.list(folder):
             name = info.name if "/" in info.name else f"default/{info.name}"
-            relative = name.removeprefix(folder)
-            if relative and not {"", ".", ".."}.isdisjoint(relative.removesuffix("/").split("/")):
+            relative = name.removeprefix(folder).removesuffix("/")
+            if name != folder and not {"", ".", ".."}.isdisjoint(relative.split("/")):
                 raise InvalidError(f"{name} has no safe local path; fetch it with download()")
-            if stat.S_IFMT(info.mode) not in (0, stat.S_IFREG, stat.S_IFDIR):
-                raise InvalidError(f"{name} is neither a regular file nor a directory; {_REMEDY}")
-            entries.append((name, Path(directory, relative)))
+            if relative in entries:
+                raise InvalidError(f"{name} is both a file and a folder; fetch the file with download()")
+            entries[relative] = name, stat.S_IFMT(info.mode)
         if not entries:
             raise NotFoundError(f"{folder}: no such folder")
-        for name, path in entries:
-            os.makedirs(path if name.endswith("/") else path.parent, exist_ok=True)
-            if path.is_dir() and not name.endswith("/"):
-                raise InvalidError(f"{name} cannot replace the directory {path}")
-            if not name.endswith("/"):
-                self.download(name, path)
-        return sum(not name.endswith("/") for name, _ in entries)
+
+        with _local.Tree(self._handle, directory, ignore=ignore) as tree:
+            paths = {relative: name.endswith("/") for relative, (name, _) in entries.items()}
+            taken = sorted(tree.select_downloads(paths, lambda relative: self.get(folder + relative)))
+        for name, kind in (entries[relative] for relative in taken):
+            if kind not in (0, stat.S_IFREG, stat.S_IFDIR):
+                raise InvalidError(f"{name} is neither a regular file nor a directory; {_REMEDY}")
+        for relative in taken:
+            if not paths[relative]:
+                self._restore_file(folder + relative, Path(directory, relative))
+            elif relative or not os.path.exists(directory):
+                self._restore_folder(entries[relative][0], Path(directory, relative))
+        return sum(not paths[relative] for relative in taken)
+
+    def _restore_folder(self, name: str, path: _convert.FilePath) -> None:
+        try:
+            with self._handle.request("shoal_head", _convert.text(name), None) as op:
+                permissions = op.take("shoal_file_info", _abi.File, lambda file: [_local.permissions_of(file)])[0]
+        except (NotFoundError, InvalidError):  # only its files imply it, or it is a bucket
+            permissions = None
+        _local.make_directory(path, permissions)
+
+    def _restore_file(self, name: str, path: Path) -> int:
+        """Returns its size."""
+        os.makedirs(path.parent, exist_ok=True)
+        if path.is_dir():
+            raise InvalidError(f"{name} cannot replace the directory {path}")
+        with Download(self._handle, name, None) as download:
+            save(self._handle, download, path, restores_mode=True)
+            return download.info.size

@@ -13,8 +13,6 @@
 #define HOME_TRASH "trash"
 /* In the folder. Its name is clutter, so that no release takes it for the last file of a source. */
 #define CONFIRMED_PATH TWO_WAY_HOME "/._confirmed-1"
-#define IGNORE_SHARED_PATH ".shoalignore"
-#define IGNORE_OWN_PATH TWO_WAY_HOME "/ignore"
 #define SLOT_NAME_SIZE 64
 #define BACKGROUND_PASSES_MAX 4
 

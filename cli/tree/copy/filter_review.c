@@ -3,7 +3,6 @@
 
 #include <ctype.h>
 #include <limits.h>
-#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -199,46 +198,6 @@ static const char *skip_style(const char *pattern) {
     return pattern;
 }
 
-static bool has_any_match(const char *text, const char *const *expressions, size_t count) {
-    for (size_t i = 0; i < count; i++) {
-        regex_t compiled;
-        int rc = regcomp(&compiled, expressions[i], REG_EXTENDED | REG_NOSUB);
-        CHECK(rc == 0);
-        rc = regexec(&compiled, text, 0, NULL, 0);
-        regfree(&compiled);
-        if (rc != REG_NOMATCH) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns the cause and the remedy if the pattern may mean any path, and otherwise NULL. */
-static const char *why_unreadable(const struct filter_rule *rule, const char *pattern) {
-    static const char *const regular[] = {
-        "^(syntax: *(rel)?re|(re|relre|regexp?|include|subinclude):)", /* Mercurial and borg */
-        "^\\^|^[^*].*[$]$",                                            /* an anchor; "*.se$" is a usual glob */
-        "[|]|[(][?]|[].)][+]",                                         /* alternatives, flags or a repetition */
-        "\\\\[dwsS][+*{]|(^[^.*]|.[^.])\\\\[.]",                       /* a class, or a quoted dot inside */
-    };
-    static const char *const braces[] = {
-        "(^|[^\\\\])[{][^,}]*[}]",    /* without a comma */
-        "(^|[^\\\\])[{][^}]*([{]|$)", /* nested or unclosed */
-        "^[a-z]{2,}:.*[{]",           /* after a style */
-    };
-
-    if (strstr(rule->text, "\ufffd")) {
-        return "an editor has replaced a character that it could not decode: retype that character";
-    }
-    if (has_any_match(pattern, regular, COUNT_OF(regular))) {
-        return "regular expressions and included files are not supported: write a pattern such as *.env";
-    }
-    if (has_any_match(pattern, braces, COUNT_OF(braces))) {
-        return "write braces as in *.{a,b}, or put a backslash before a '{' that is part of the name";
-    }
-    return NULL;
-}
-
 static bool any_applies(const struct filter_rule *rules, size_t count, const char *path) {
     for (size_t i = 0; i < count; i++) {
         if (filter_rule_applies(&rules[i], path)) {
@@ -259,7 +218,7 @@ static const struct tree_entry *find_meant_path(const struct pattern_review *rev
 
     (void)snprintf(line, sizeof(line), "%s", rules->text);
     const char *pattern = filter_file_pattern(line);
-    const char *unreadable = why_unreadable(rules, pattern);
+    const char *unreadable = filter_file_doubt(rules, pattern);
     *ret_remedy = unreadable ? unreadable : "correct the pattern, or remove it";
     read_as_path(review, &path, rules->text);
     read_as_path(review, &path, pattern);

@@ -6,17 +6,21 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "node/runtime/parts.h"
+#include "crypto/count_of.h"
 #include "node/system/system.h"
 
 #define STORES_MIN 2 /* a key alone proves nothing: ssh also has a file called "identity" */
 #define DEPTH_MAX (PATH_MAX / 2)
 
+static const char store_names[DATA_STORES][sizeof(DATA_STORE_CHUNKS)] = {DATA_STORE_LOG, DATA_STORE_META,
+                                                                         DATA_STORE_CHUNKS};
+static const char key_names[][sizeof(DATA_KEY_FOUNDING)] = {DATA_KEY_WHOLE, DATA_KEY_FOUNDING, DATA_KEY_JOINING};
+
 void node_guard_init(struct node_guard *g, const char *data_directory) {
     g->count = 0;
-    for (int env = 0; env < DISK_ENVS; env++) {
+    for (size_t i = 0; i < COUNT_OF(store_names); i++) {
         char path[PATH_MAX];
-        int size = snprintf(path, sizeof(path), "%s/%s", data_directory, parts_env_name((enum disk_env)env));
+        int size = snprintf(path, sizeof(path), "%s/%s", data_directory, store_names[i]);
         const bool fits = size > 0 && (size_t)size < sizeof(path);
         if (fits && stat(path, &g->stores[g->count]) == 0) {
             g->count++;
@@ -41,8 +45,8 @@ bool node_guard_matches(const struct node_guard *g, int directory, const struct 
         }
     }
 
-    for (int env = 0; env < DISK_ENVS; env++) {
-        if (has_entry(directory, parts_env_name((enum disk_env)env))) {
+    for (size_t i = 0; i < COUNT_OF(store_names); i++) {
+        if (has_entry(directory, store_names[i])) {
             stores++;
         }
     }
@@ -50,8 +54,8 @@ bool node_guard_matches(const struct node_guard *g, int directory, const struct 
         return false;
     }
 
-    for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
-        if (has_entry(directory, parts_key_name((enum parts_key)key))) {
+    for (size_t i = 0; i < COUNT_OF(key_names); i++) {
+        if (has_entry(directory, key_names[i])) {
             return true;
         }
     }

@@ -6,11 +6,11 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
-#include "node/port/disk.h"
+#include "node/base/data_names.h"
 
 /* The stores of the node in use, which may be on other disks behind symbolic links. */
 struct node_guard {
-    struct stat stores[DISK_ENVS];
+    struct stat stores[DATA_STORES];
     int count;
 };
 

@@ -6,12 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/lib/shoal_encryption.h"
-#include "node/text/pasted_ticket.h"
+#include "cli/tree/disk/safe_path.h"
 #include "crypto/bucket_key.h"
 #include "crypto/prefix.h"
+#include "node/text/pasted_ticket.h"
 #include "node/text/text.h"
-#include "cli/tree/disk/safe_path.h"
 
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 #define SSE_KEY_WORD "shoal-sse-key:"
@@ -52,6 +51,13 @@ static bool is_variable(char *name, const char *wanted) {
     return skip(name, wanted) == name + strspn(name, NAME_CHARACTERS);
 }
 
+static bool has_recovery_key(const char *text) {
+    uint8_t secret[BUCKET_SECRET_SIZE];
+    const bool is_found = bucket_key_parse_recovery(text, strlen(text), secret);
+    explicit_bzero(secret, sizeof(secret));
+    return is_found;
+}
+
 static bool begins_with_secret(char *text) {
     text += strspn(text, "\"'");
     if (starts_with(text, "shoal-credentials-")) {
@@ -64,7 +70,7 @@ static bool begins_with_secret(char *text) {
         return line_has_master_key(text);
     }
     if (starts_with(text, BUCKET_KEY_PREFIX)) {
-        return shoal_bucket_key_parse(text, strlen(text), NULL) == 0;
+        return has_recovery_key(text);
     }
     if (!starts_with(text, "shoal2") && !starts_with(text, "shoal3")) {
         return false;
@@ -152,7 +158,7 @@ static enum secret_search search_head(int fd, size_t size_max) {
     if (error == EILSEQ) {
         error = text_decode(head, drop_wide_bytes(head, (size_t)size), TEXT_RAW_LINES, &text);
     }
-    enum secret_search result = SECRET_ABSENT;
+    enum secret_search result = error == ENOMEM ? SECRET_FOUND : SECRET_ABSENT; /* It may hold one. */
     if (error == 0 && text.size > 0) {
         result = search_text(text.bytes);
     }

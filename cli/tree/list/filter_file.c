@@ -2,17 +2,17 @@
 #include "cli/tree/list/filter_file.h"
 
 #include <limits.h>
+#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "crypto/count_of.h"
-#include "crypto/prefix.h"
-#include "node/text/text.h"
-#include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/base/clutter.h"
+#include "node/text/text.h"
 
 #define LINE_SIZE PATH_MAX
 #define READING_SIZE (LINE_SIZE + 16) /* a reading is a few bytes longer than its line at most */
@@ -46,6 +46,8 @@ static void add_rule(struct filter_reader *r, const char *pattern) {
     const int rc = filter_add(r->filter, r->kind, pattern, r->file);
     if (rc == ERR_TOO_LARGE) {
         refuse(r, "there are too many patterns");
+    } else if (rc == ERR_NOMEM) {
+        refuse(r, err_text(rc));
     } else if (rc != 0) {
         refuse(r, "it matches nothing: give a path inside the tree, such as /build");
     }
@@ -255,7 +257,9 @@ static void add_literal(struct filter_reader *r, const char *line) {
     }
     (void)snprintf(pattern, sizeof(pattern), "%.*s", (int)size, line);
     /* If this is no valid pattern, the other readings decide whether the line is refused. */
-    (void)filter_add(r->filter, negates ? FILTER_INCLUDE : FILTER_EXCLUDE, pattern, r->file);
+    if (filter_add(r->filter, negates ? FILTER_INCLUDE : FILTER_EXCLUDE, pattern, r->file) == ERR_NOMEM) {
+        refuse(r, err_text(ERR_NOMEM));
+    }
 }
 
 static bool is_junk_line(const char *line) {
@@ -337,9 +341,13 @@ static void add_line(struct filter_reader *r, char *line, size_t number) {
     add_readings(r, line);
     for (size_t i = first; i < f->count; i++) {
         struct filter_rule *rule = &f->rules[i];
+        char *text = strdup(text_trim(line));
+        if (!text) {
+            refuse(r, err_text(ERR_NOMEM));
+            return;
+        }
         free(rule->text);
-        rule->text = strdup(text_trim(line));
-        CHECK(rule->text);
+        rule->text = text;
         rule->line = number;
         rule->first_wins = r->has_plus;
     }
@@ -367,4 +375,47 @@ bool filter_file_add(struct filter *filter, const char *file, char *text, struct
         }
     }
     return !ret_error->cause;
+}
+
+/* ---- patterns in another syntax ---------------------------------------------------------------------------------- */
+
+static bool has_any_match(const char *text, const char *const *expressions, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        regex_t compiled;
+        int rc = regcomp(&compiled, expressions[i], REG_EXTENDED | REG_NOSUB);
+        if (rc != 0) {
+            return true; /* Without memory, the doubt remains. */
+        }
+        rc = regexec(&compiled, text, 0, NULL, 0);
+        regfree(&compiled);
+        if (rc != REG_NOMATCH) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *filter_file_doubt(const struct filter_rule *rule, const char *pattern) {
+    static const char *const regular[] = {
+        "^(syntax: *(rel)?re|(re|relre|regexp?|include|subinclude):)", /* Mercurial and borg */
+        "^\\^|^[^*].*[$]$",                                            /* an anchor; "*.se$" is a usual glob */
+        "[|]|[(][?]|[].)][+]",                                         /* alternatives, flags or a repetition */
+        "\\\\[dwsS][+*{]|(^[^.*]|.[^.])\\\\[.]",                       /* a class, or a quoted dot inside */
+    };
+    static const char *const braces[] = {
+        "(^|[^\\\\])[{][^,}]*[}]",    /* without a comma */
+        "(^|[^\\\\])[{][^}]*([{]|$)", /* nested or unclosed */
+        "^[a-z]{2,}:.*[{]",           /* after a style */
+    };
+
+    if (strstr(rule->text, "\ufffd")) {
+        return "an editor has replaced a character that it could not decode: retype that character";
+    }
+    if (has_any_match(pattern, regular, COUNT_OF(regular))) {
+        return "regular expressions and included files are not supported: write a pattern such as *.env";
+    }
+    if (has_any_match(pattern, braces, COUNT_OF(braces))) {
+        return "write braces as in *.{a,b}, or put a backslash before a '{' that is part of the name";
+    }
+    return NULL;
 }

@@ -18,5 +18,7 @@ struct filter_file_error {
 bool filter_file_add(struct filter *filter, const char *file, char *text, struct filter_file_error *ret_error);
 /* Returns the pattern of an excluding line, without its sign, quotes and comment. It is cut out of `line`. */
 char *filter_file_pattern(char *line);
+/* Returns the cause and the remedy if that pattern of this rule may mean any path, and otherwise NULL. */
+const char *filter_file_doubt(const struct filter_rule *rule, const char *pattern);
 
 #endif

@@ -101,7 +101,7 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
         entry->state = ENTRY_UNNAMEABLE;
     } else if (entry->is_directory && !filter_descends(params->filter, entry_stored_path(entry))) {
         entry->state = ENTRY_NOT_WALKED;
-    } else if (strcmp(name, TWO_WAY_HOME) == 0 && faccessat(at, TWO_WAY_HOME "/base", F_OK, 0) == 0) {
+    } else if (strcmp(name, TWO_WAY_HOME) == 0 && faccessat(at, TWO_WAY_HOME "/" TWO_WAY_BASE, F_OK, 0) == 0) {
         entry->state = ENTRY_TWO_WAY;
     } else if (entry->is_directory && params->one_file_system && entry->device != entries->all[0]->device) {
         entry->state = ENTRY_MOUNT;

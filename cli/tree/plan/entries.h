@@ -4,9 +4,8 @@
 
 #include "cli/term/parse.h"
 #include "cli/tree/plan/volume.h"
+#include "cli/tree/plan/own_names.h"
 #include "crypto/digest.h"
-
-#define TWO_WAY_HOME ".shoal-sync"
 
 /* Except for ENTRY_PRESENT, the listing does not show what is below the entry, and nothing there may be deleted. */
 enum entry_state {

@@ -23,6 +23,17 @@ static bool is_ascii(const char *text) {
     return *text == '\0';
 }
 
+/* As utf8proc_map, but without an allocation. `out` ends up with UTF-8. Returns its size, or a negative number. */
+static utf8proc_ssize_t compose(const char *text, size_t size, utf8proc_int32_t out[PATH_MAX + 1]) {
+    const utf8proc_option_t options = UTF8PROC_STABLE | UTF8PROC_COMPOSE;
+    const utf8proc_ssize_t count =
+        utf8proc_decompose((const utf8proc_uint8_t *)text, (utf8proc_ssize_t)size, out, PATH_MAX, options);
+    if (count < 0 || count > PATH_MAX) {
+        return -1;
+    }
+    return utf8proc_reencode(out, count, options);
+}
+
 /* Returns the path in NFC, in `out` if necessary. macOS decomposes names, and keyboards compose them. A component that
  * is not UTF-8 stays as it is, and so does a path that would not fit. */
 static const char *normalize(const char *path, char out[PATH_MAX]) {
@@ -33,13 +44,10 @@ static const char *normalize(const char *path, char out[PATH_MAX]) {
     size_t used = 0;
     for (const char *at = path; used < PATH_MAX; at++) {
         size_t size = strcspn(at, "/");
-        utf8proc_uint8_t *name = NULL;
-        utf8proc_ssize_t composed = utf8proc_map((const utf8proc_uint8_t *)at, (utf8proc_ssize_t)size, &name,
-                                                 UTF8PROC_STABLE | UTF8PROC_COMPOSE);
-        CHECK(composed != UTF8PROC_ERROR_NOMEM);
-        used += (size_t)snprintf(out + used, PATH_MAX - used, "%.*s%.1s", name ? (int)composed : (int)size,
-                                 name ? (const char *)name : at, at + size);
-        free(name);
+        utf8proc_int32_t name[PATH_MAX + 1];
+        const utf8proc_ssize_t composed = compose(at, size, name);
+        used += (size_t)snprintf(out + used, PATH_MAX - used, "%.*s%.1s", composed >= 0 ? (int)composed : (int)size,
+                                 composed >= 0 ? (const char *)name : at, at + size);
         at += size;
         if (*at == '\0') {
             break;
@@ -163,7 +171,9 @@ static void release_rule(struct filter_rule *rule) {
 
 static int init_reading(struct filter_rule *rule, const char *pattern) {
     rule->components = malloc(strlen(pattern) + sizeof("**/*/"));
-    CHECK(rule->components);
+    if (!rule->components) {
+        return ERR_NOMEM;
+    }
     if (strpbrk(pattern, "?[")) {
         rule->utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
     }
@@ -179,10 +189,12 @@ static int add_windows_reading(struct filter_rule *rule, const char *pattern) {
     spell_for_windows(pattern, spelled);
     rule->is_windows_only = has_backslash_before_letter(pattern);
     rule->windows = calloc(1, sizeof(*rule));
-    CHECK(rule->windows);
+    if (!rule->windows) {
+        return ERR_NOMEM;
+    }
     const bool selects_all = rule->kind == FILTER_ONLY && strcmp(spelled, "*.*") == 0;
     const int rc = init_reading(rule->windows, selects_all ? "*" : spelled);
-    if (rc == 0 || rule->is_windows_only) {
+    if (rc != ERR_INVALID || rule->is_windows_only) {
         return rc;
     }
     release_reading(rule->windows);
@@ -196,11 +208,18 @@ int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, con
         return ERR_TOO_LARGE;
     }
 
+    struct filter_rule *rules = reallocarray(f->rules, f->count + 1, sizeof(*rules));
+    if (!rules) {
+        return ERR_NOMEM;
+    }
+    f->rules = rules;
+
     struct filter_rule rule = {.kind = kind, .file = file, .text = strdup(pattern)};
+    if (!rule.text) {
+        return ERR_NOMEM;
+    }
     char normal[PATH_MAX];
     pattern = normalize(pattern, normal);
-    f->rules = reallocarray(f->rules, f->count + 1, sizeof(rule));
-    CHECK(rule.text && f->rules);
     int rc = init_reading(&rule, pattern);
     if (rc == 0 && f->reads_as_windows) {
         rc = add_windows_reading(&rule, pattern);

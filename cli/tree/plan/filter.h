@@ -50,7 +50,8 @@ struct filter {
     uint64_t now_ms; /* since 1970 */
 };
 
-/* Adds a rule to a filter that started as all zeros. ERR_INVALID: the pattern can match no path. ERR_TOO_LARGE. */
+/* Adds a rule to a filter that started as all zeros. ERR_INVALID: the pattern can match no path. ERR_TOO_LARGE,
+ * ERR_NOMEM. */
 int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, const char *file);
 void filter_release(struct filter *f);
 /* Returns the filter without its second readings. It borrows from `f`, so the caller frees only its `rules`. */
