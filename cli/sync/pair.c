@@ -173,7 +173,7 @@ static void report_last_copies(const struct tree_pair *pair, const struct transf
               is_other ? "by running this sync once with --allow-empty" : "with 'shoal lost --accept'");
 }
 
-/* A script may change its source on purpose. */
+/* A script may change its source on purpose, with --no-hold. */
 static void accept_swarm(struct tree_pair *pair, const struct transfer *t) {
     const bool is_other = was_other_swarm(pair);
     if (is_other && pair->held > 0 && (pair->past.loss.is_unsure || pair->past.loss.is_unrecorded)) {
@@ -238,16 +238,11 @@ static void pair_planned(struct tree_memory *memory, struct transfer *t) {
     if (!pair->past.is_mirror && pair->has_swarm && deletes) {
         accept_swarm(pair, t);
     }
-    if (pair->warns_of_loss && deletes && hold_is_due(&input, &t->plan)) {
-        cli_warning("%s lacks %" PRIu64 " of the %" PRIu64 " files in %s, and --delete removes them; "
-                    "--hold keeps the files after such a loss, and --no-hold omits this warning",
-                    t->from, t->plan.losses, hold_count_files(&input), t->to);
-    }
     warn_of_hidden_edits(t);
     if (pair->past.is_mirror && plan_keeps_names(&t->options->plan)) {
         warn_of_other_writers(pair, t);
     }
-    if ((t->plan.count > 0 && pair->has_swarm) || hold_is_active(&pair->past)) {
+    if ((t->plan.count > 0 && pair->has_swarm) || hold_needs_memory(&pair->past)) {
         save_hold(pair); /* before any action, because the run may be killed */
     }
 }
@@ -273,9 +268,9 @@ void pair_open(struct tree_pair *pair, struct pair_mode mode, struct tree_option
     const bool is_guarded = options->plan.delete_extra && !is_waived;
     *pair = (struct tree_pair){.options = options, .source = source, .target = target};
     pair->past.is_mirror = mode.is_mirror;
-    pair->past.holds = is_guarded && (mode.is_mirror || mode.hold);
+    pair->past.holds = is_guarded && (mode.hold || options->at_ms == LISTING_NOW); /* An earlier state may be small. */
+    pair->past.is_strict = mode.hold;
     pair->past.has_stamps = mode.is_mirror || !source->swarm || !target->swarm || source->is_file_system;
-    pair->warns_of_loss = is_guarded && !pair->past.holds;
     pair->evidence.folder = source->root;
     pair->memory = (struct tree_memory){&pair->past, pair_before_listing, pair_listed, pair_planned, pair_applied};
     options->memory = &pair->memory;

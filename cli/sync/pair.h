@@ -19,8 +19,7 @@ struct tree_pair {
     char file[PATH_MAX];      /* of the base; empty if there is no state directory */
     struct evidence evidence; /* of a stored source */
     bool has_swarm;           /* the evidence has its id */
-    bool warns_of_loss;
-    uint64_t held; /* files, in the last run, because of a pending loss */
+    uint64_t held;            /* files, in the last run, because of a pending loss */
 };
 
 /* Gives the options its memory, until pair_close. */

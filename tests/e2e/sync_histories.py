@@ -93,8 +93,10 @@ def outcome_of(result, *roots):
         return name
 
     summary = json.loads(result.stdout) if result.stdout else {}
-    for saving in ("sent", "already_stored"):
-        summary.pop(saving, None)
+    for field in ("sent", "already_stored", "ignored", "trash"):
+        summary.pop(field, None)
+    if "held" not in summary:
+        summary.pop("trashed", None)  # The one-way sync of the previous release has no trash.
     actions = sorted((row["action"], shorten(row["name"])) for row in summary.pop("actions", []))
     conflicts = sorted(map(shorten, summary.pop("conflicts", [])))
     return {"status": result.returncode, "summary": summary, "actions": actions, "conflicts": conflicts}
@@ -179,7 +181,8 @@ class OneWay(History):
     def draw_options(self):
         options = [word for word in ("--update", "--checksum", "--exclude=*.o") if self.draw.random() < 0.2]
         if self.draw.random() < 0.8:
-            options += ["--delete", *self.draw.choice([[], ["--hold"], ["--hold"], ["--no-hold"], ["--allow-empty"]])]
+            # The default differs between the releases.
+            options += ["--delete", self.draw.choice(["--hold", "--hold", "--no-hold", "--allow-empty"])]
             options += self.draw.choice([[], [], [], ["--max-delete=0"], ["--max-delete=2"]])
         return options
 
@@ -208,6 +211,13 @@ class OneWay(History):
         tree = describe_directory(target) if self.direction == "back" else describe_folder(target)
         return {**outcome_of(result, target), "tree": tree}
 
+    def is_halved(self, number, options):
+        """The previous release holds only if more than half of the files are lost."""
+        unlimited = [word for word in options if not word.startswith("--max-delete")]
+        counts = self.run("old", number, [*unlimited, "--dry-run"])["summary"]
+        left = sum(counts.get(field, 0) for field in ("stored", "fetched", "copied", "unchanged"))
+        return counts.get("removed", 0) >= max(left, 1)
+
     def play(self):
         for _ in range(self.draw.randint(4, 20)):
             self.save([self.edited])
@@ -215,6 +225,8 @@ class OneWay(History):
             if self.direction != "store":
                 must("sync", "--delete", "--allow-empty", self.edited, self.source)
             options = self.options if self.draw.random() < 0.8 else self.draw_options()
+            if "--hold" in options and self.is_halved(number, options):
+                options = ["--no-hold" if word == "--hold" else word for word in options]
             options = [*options, "--dry-run"] if self.draw.random() < 0.1 else options
             outcomes = {world: self.run(world, number, options) for world in WORLDS}
             compare(f"seed {self.seed}, round {number}, {self.direction} {options}", outcomes)

@@ -105,8 +105,9 @@ single() {
     fill "$site" 1
     expect 0 'an intended loss' nightly --no-hold --dry-run
     [ ! -s stderr ] || fail "it causes a warning: $(cat stderr)"
-    refused 0 "warning: .* lacks $((lost + 5)) of the $((lost + 5)) files.*--hold" 'without --hold' nightly
-    has_files "$site/" 1 || fail 'a plain sync no longer deletes'
+    refused 1 "lacks $((lost + 5)) of the $((lost + 5)) files.*--no-hold" 'without --hold' nightly
+    expect 0 'its remedy' nightly --no-hold
+    has_files "$site/" 1 || fail 'the held files stay'
 }
 
 # A page moves to the path of the lost directory.

@@ -13,6 +13,18 @@ most_are_lost() {
     rm src/[1-5]
 }
 
+half_are_lost() {
+    echo 'photo 7' >src/7
+    echo 'photo 8' >src/8
+    copy || fail "$mode: the run with eight photos"
+    rm src/[1-4]
+}
+
+all_are_replaced() {
+    rm src/[1-6]
+    for i in 1 2 3 4 5 6; do echo "build $i" >"src/b$i"; done
+}
+
 all_are_lost() {
     rm -r src/*
 }
@@ -38,9 +50,11 @@ copy() { # [OPTION...]
     case $mode in get | back | folders) must sync --checksum --delete --allow-empty src "from/$case/" ;; esac
     case $mode in
     get) shoal 1 get -r "$@" "from/$case/" dst ;;
-    sync) shoal 1 sync --delete --hold "$@" src "to/$case/" ;;
-    back) shoal 1 sync --delete --hold "$@" --back dst "from/$case/" ;;
-    folders) shoal 1 sync --delete --hold "$@" --folders "from/$case/" "to/$case/" ;;
+    sync) shoal 1 sync --delete "$@" src "to/$case/" ;;
+    hold) shoal 1 sync --delete --hold "$@" src "to/$case/" ;;
+    homeless) env -u HOME -u XDG_STATE_HOME "$SHOAL" sync --delete "$@" src "to/$case/" ;;
+    back) shoal 1 sync --delete "$@" --back dst "from/$case/" ;;
+    folders) shoal 1 sync --delete "$@" --folders "from/$case/" "to/$case/" ;;
     two-way) shoal 1 sync --two-way "$@" src "to/$case/" ;;
     watch) mirror mirror "$@" src "to/$case/" && stop mirror ;;
     esac >copy.log 2>&1
@@ -93,9 +107,12 @@ found 1 --arcs 4
 all='1 2 3 4 5 6'
 meets one_is_deleted 0 '2 3 4 5 6' sync back folders watch two-way
 meets one_is_deleted 0 "$all" get
-meets most_are_lost 1 "$all" sync back folders watch two-way
+meets half_are_lost 1 "$all 7 8" sync hold homeless back folders watch
+meets all_are_replaced 0 'b1 b2 b3 b4 b5 b6' sync homeless back folders
+meets all_are_replaced 1 "$all b1 b2 b3 b4 b5 b6" hold watch
+meets most_are_lost 1 "$all" sync hold homeless back folders watch two-way
 meets most_are_lost 0 "$all" get
-meets all_are_lost 1 "$all" sync back folders watch two-way
+meets all_are_lost 1 "$all" sync hold homeless back folders watch two-way
 meets all_are_lost 0 "$all" get
 meets most_move 0 '6 new/1 new/2 new/3 new/4 new/5' sync back folders watch two-way
 meets most_move 0 "$all new/1 new/2 new/3 new/4 new/5" get

@@ -80,7 +80,7 @@ ok "a doubtful pattern stops the command before it destroys a file"
 rm project/code
 printf 'secret.env\nmissing\n\nNetwork Trash Folder\nCODE\n' >rules
 create project/secret.env project/network/stale
-expect 0 "lines without effect" shoal 1 sync --back --delete --exclude-from rules project b/project/
+expect 0 "lines without effect" shoal 1 sync --back --delete --no-hold --exclude-from rules project b/project/
 [ "$(sed -n 's/.*rules:\([0-9]*\): .* had no effect.*/\1/p' "$work/stderr" | xargs)" = "2 4 5" ] ||
     fail "wrong warnings: $(cat "$work/stderr")"
 [ ! -e project/network ] || fail "a line without effect stopped the deletion"
@@ -90,7 +90,7 @@ expect 0 "a comment that names a deleted path" shoal 1 sync --back --delete --ex
 [ ! -e project/src ] || fail "a comment stopped the deletion"
 printf '*.py,cover\nBackup of *.doc*\nDesktop DB\nTemporary Items\n~$*.doc*\n.*.d\n*.se$\n\\.project\n*.{x,y}\nsyntax: glob\n' >rules
 create project/Items/a project/a.d project/stale.py project/Desktop/stale.docx
-expect 0 "lines of gitignore templates" shoal 1 sync --back --delete --exclude-from rules project b/project/
+expect 0 "lines of gitignore templates" shoal 1 sync --back --delete --no-hold --exclude-from rules project b/project/
 [ ! -e project/stale.py ] || fail "such a line stopped the deletion"
 printf '+ code\n- *\n' >rules
 expect 0 "a rule that hides directories" shoal 1 sync -n --exclude-from rules project b/project/

@@ -1,6 +1,7 @@
 /* The base: all that a sync remembers of its earlier runs, as rows in memory. Pure; base_file.h stores it.
  *
- * A one-way sync must work without a base, so a row can only add a comparison, a hold or a warning. */
+ * A one-way sync must work without a base, so losing one can only add or omit a comparison, a hold or a warning, or
+ * move more files to the trash. */
 #ifndef SHOAL_TREE_BASE_H
 #define SHOAL_TREE_BASE_H
 
@@ -14,11 +15,12 @@
 enum base_kind {
     BASE_DIRECTORY,      /* the absolute path of the local side, preferably the target, with its final zero */
     BASE_DEVICE,         /* its file system */
-    BASE_COMPARED,       /* a single run (key 0) or a mirror (1) has compared the whole trees; if 0.7.0 has, its time */
+    BASE_COMPARED,       /* a single run (key 0) or a mirror (1) has compared the whole trees; if 0.7.0 has, its time.
+                          * Key 2 has their sizes while the target keeps files that new ones have replaced. */
     BASE_STAMPS,         /* for a path: its source and its copy when they were last equal */
     BASE_MIRROR_STAMPS,  /* the same for a mirror, which must notice what a single run has accepted */
     BASE_HELD,           /* for a path: its deletion is held back */
-    BASE_HOLDS_ALL,      /* the next whole run holds all that is missing */
+    BASE_HOLDS_ALL,      /* the next whole run holds all that is missing; with key 1, if the source is smaller */
     BASE_LOSS,           /* the pending loss to which the cleared paths refer */
     BASE_CLEARED,        /* for a path: it has been equal on both sides since that loss */
     BASE_LAST_SWARM,     /* the id of the source of the last single run */

@@ -1,4 +1,5 @@
-/* Holds deletions back after the source has lost most of its files, or a disk (I23).
+/* Holds deletions back after the source has shrunk by half, or lost a disk (I23). The strict rule also holds if the
+ * source has lost most of its files and has new ones instead, as after a deployment or an attack by ransomware.
  *
  * A hold covers the entries that the source lacks when it begins. Each stays covered until it is in the source again,
  * or the user has removed it from the target. The rest of the tree is mirrored as usual, and a loss of most of that
@@ -12,6 +13,13 @@
 #define PART_MS 60000  /* A held loss in parts has ended after a pause of this length. */
 #define SUDDEN_MS 2000 /* A loss that was found at once may be only the first part. */
 #define ARRIVALS_MAX ((size_t)1 << 23)
+
+#define WAS_ABSENT 1 /* a key of BASE_HOLDS_ALL */
+#define TREE_SIZES 2 /* a key of BASE_COMPARED */
+
+static bool is_strict(const struct tree_past *past) {
+    return past->is_strict || past->is_mirror;
+}
 
 static bool holds_everything(const struct tree_past *past) {
     return past->holds && base_has(&past->base, BASE_HOLDS_ALL, 0);
@@ -29,8 +37,12 @@ void hold_end(struct tree_past *past) {
 
 void hold_everything(struct tree_past *past) {
     if (past->holds) {
-        base_put(&past->base, BASE_HOLDS_ALL, 0, "", 0);
+        base_put(&past->base, BASE_HOLDS_ALL, is_strict(past) ? 0 : WAS_ABSENT, "", 0);
     }
+}
+
+bool hold_needs_memory(const struct tree_past *past) {
+    return hold_is_active(past) || base_has(&past->base, BASE_COMPARED, TREE_SIZES);
 }
 
 /* This includes a file that has moved, whose new path may be as incomplete as the rest of the source. */
@@ -200,16 +212,32 @@ uint64_t hold_count_files(const struct plan_input *in) {
 /* The numbers of the plan, and of hold_count_files, without clutter. */
 struct target_counts {
     uint64_t files, deletions, losses;
+    uint64_t doubles; /* moved files whose new paths the target has too */
+    uint64_t offered; /* the files of the source */
 };
 
+static bool is_counted(const struct tree_entry *entry) {
+    return !entry->is_directory && entry->plan.taken && accident_counts(entry->path);
+}
+
+static uint64_t count_source(const struct plan_input *in) {
+    uint64_t files = 0;
+    for (size_t i = 0; i < in->source->count; i++) {
+        const struct tree_entry *entry = in->source->all[i];
+        files += is_counted(entry) && (entry->counterpart || entry->state == ENTRY_PRESENT);
+    }
+    return files;
+}
+
 static struct target_counts count_target(const struct plan_input *in) {
-    struct target_counts counts = {0};
+    struct target_counts counts = {.offered = count_source(in)};
     for (size_t i = 0; i < in->destination->count; i++) {
         const struct tree_entry *entry = in->destination->all[i];
         if (is_mirrored(entry) && accident_counts(entry->path)) {
             counts.files++;
             counts.deletions += !entry->plan.is_protected;
             counts.losses += entry_is_lost(entry);
+            counts.doubles += entry->moved_to && entry->moved_to->counterpart;
         }
     }
     return counts;
@@ -224,20 +252,27 @@ static void measure_target(const struct plan_input *in, struct target_counts cou
         recent->peak = unmoved;
         recent->peak_ms = in->past->now_ms;
     }
-    recent->allowance = recent->gradual_until_ms > 0 ? 0 : staying - MIN(staying, (recent->peak + 1) / 2);
+    recent->allowance = recent->gradual_until_ms > 0 ? 0 : staying - MIN(staying, recent->peak / 2 + 1);
+}
+
+/* `before` is the earlier number of files in the source. */
+static bool has_shrunk(uint64_t before, struct target_counts counts) {
+    if (counts.losses == 0 || 2 * counts.offered > before) {
+        return false;
+    }
+    return before - counts.offered >= ACCIDENT_FILES_MIN || counts.losses == counts.files;
 }
 
 static bool loses_most(uint64_t peak, struct target_counts counts) {
     const uint64_t left = counts.files - counts.losses;
+    if (has_shrunk(MAX(peak, counts.files - counts.doubles), counts)) {
+        return true;
+    }
     return counts.losses > 0 && (left == 0 || accident_takes_most(MAX(peak, counts.files) - left, left));
 }
 
 static bool is_sudden_loss(const struct plan_input *in, struct target_counts counts) {
     return loses_most(0, counts) || loses_disk(in);
-}
-
-bool hold_is_due(const struct plan_input *in, const struct tree_plan *plan) {
-    return plan->losses > 0 && is_sudden_loss(in, count_target(in));
 }
 
 /* Returns whether the losses of the plan must be held. An `rm -r` goes on after its hold has begun. It would
@@ -258,6 +293,49 @@ static bool note_loss(const struct plan_input *in, struct target_counts counts) 
     return true;
 }
 
+/* ---- the earlier size of the source ---- */
+
+/* A deployment may upload first and delete later, or be interrupted in between. The target then has two sets of files,
+ * and so overstates the earlier size of the source. */
+struct tree_sizes {
+    uint64_t source, target; /* in files, once the run has copied its new ones */
+};
+
+static uint64_t earlier_size(const struct tree_past *past, uint64_t target_files) {
+    struct tree_sizes known = {0};
+    (void)base_get(&past->base, BASE_COMPARED, TREE_SIZES, &known, sizeof(known));
+    return MIN(target_files, known.source + saturating_sub(target_files, known.target));
+}
+
+static void note_sizes(const struct plan_input *in) {
+    struct tree_past *past = in->past;
+    uint64_t files = 0, arrivals = 0;
+    for (size_t i = 0; i < in->destination->count; i++) {
+        const struct tree_entry *entry = in->destination->all[i];
+        files += is_counted(entry) && !is_covered(past, entry);
+    }
+    for (size_t i = 0; i < in->source->count; i++) {
+        const struct tree_entry *entry = in->source->all[i];
+        arrivals += is_counted(entry) && entry->plan.changes && !entry->counterpart;
+    }
+    const struct tree_sizes sizes = {MAX(earlier_size(past, files), count_source(in)), files + arrivals};
+    if (sizes.source < sizes.target) {
+        base_put(&past->base, BASE_COMPARED, TREE_SIZES, &sizes, sizeof(sizes));
+    } else {
+        base_drop(&past->base, BASE_COMPARED, TREE_SIZES);
+    }
+}
+
+static bool has_deleted_all(const struct plan_input *in) {
+    for (size_t i = 0; i < in->destination->count; i++) {
+        const struct tree_entry *entry = in->destination->all[i];
+        if (entry->run.has_failed && !entry->plan.is_protected) {
+            return false;
+        }
+    }
+    return in->options->delete_extra;
+}
+
 /* ---- the decision ---- */
 
 static void continue_hold(const struct plan_input *in, struct tree_plan *plan) {
@@ -276,11 +354,25 @@ static void continue_hold(const struct plan_input *in, struct tree_plan *plan) {
     plan_hold(in, plan, is_covered);
 }
 
+/* A source that was missing or empty may be a new disk that is half restored, or a site that was built anew. */
+static bool is_due(const struct plan_input *in, const struct tree_plan *plan, struct target_counts counts) {
+    const bool was_absent = counts.losses > 0 && base_has(&in->past->base, BASE_HOLDS_ALL, WAS_ABSENT);
+    if (is_strict(in->past)) {
+        const bool is_half_restored = counts.losses >= ACCIDENT_FILES_MIN && stamps_show_restore(in, plan);
+        return is_half_restored || note_loss(in, counts) || was_absent;
+    }
+    const uint64_t before = earlier_size(in->past, counts.files);
+    return has_shrunk(before, counts) || loses_disk(in) || (was_absent && counts.offered < before);
+}
+
 static void review_whole(const struct plan_input *in, struct tree_plan *plan) {
     const struct target_counts counts = count_target(in);
+    if (plan->refusal == PLAN_EMPTY_SOURCE && !is_strict(in->past)) {
+        hold_everything(in->past);
+        return;
+    }
     measure_target(in, counts);
-    const bool is_half_restored = counts.losses >= ACCIDENT_FILES_MIN && stamps_show_restore(in, plan);
-    if (is_half_restored || note_loss(in, counts)) {
+    if (is_due(in, plan, counts)) {
         cover_missing(in, plan);
         plan_hold(in, plan, is_covered);
         measure_target(in, count_target(in));
@@ -297,6 +389,13 @@ void hold_decide(const struct plan_input *in, struct tree_plan *plan) {
     if (in->past->holds && !in->is_partial) {
         review_whole(in, plan);
     }
+    const bool has_seen_source = !in->is_partial && plan->refusal != PLAN_EMPTY_SOURCE && plan->failures == 0;
+    if (has_seen_source && in->options->delete_extra && !may_hide_files(in->destination)) {
+        base_drop(&in->past->base, BASE_HOLDS_ALL, WAS_ABSENT);
+    }
+    if (!in->past->is_mirror) {
+        note_sizes(in);
+    }
     /* This comes last, because the time that a busy mirror needs for a pass is no pause of the loss. */
     if (in->past->now_ms >= in->past->recent.gradual_until_ms) {
         in->past->recent.gradual_until_ms = 0;
@@ -304,7 +403,7 @@ void hold_decide(const struct plan_input *in, struct tree_plan *plan) {
 }
 
 /* Otherwise the first deletion after a first copy would need a whole pass, only to count the files. */
-void hold_record(const struct plan_input *in) {
+static void count_first_copy(const struct plan_input *in) {
     struct recent_passes *recent = &in->past->recent;
     if (!in->past->is_mirror || !is_first_copy(in) || recent->peak > 0) {
         return;
@@ -312,5 +411,12 @@ void hold_record(const struct plan_input *in) {
     for (size_t i = 0; i < in->source->count; i++) {
         recent->peak += in->source->all[i]->run.is_transferred && accident_counts(in->source->all[i]->path);
     }
-    recent->allowance = recent->peak / 2;
+    recent->allowance = saturating_sub(recent->peak, 1) / 2;
+}
+
+void hold_record(const struct plan_input *in) {
+    count_first_copy(in);
+    if (!in->is_partial && has_deleted_all(in)) {
+        base_drop(&in->past->base, BASE_COMPARED, TREE_SIZES);
+    }
 }

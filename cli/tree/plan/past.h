@@ -32,7 +32,8 @@ struct tree_past {
     struct loss_evidence loss;
     struct recent_passes recent;
     bool is_mirror;
-    bool holds;      /* deletions after the source has lost most of its files, or a disk */
+    bool holds;      /* deletions after the source has shrunk by half, or lost a disk */
+    bool is_strict;  /* It also holds after new files have replaced most of the old ones. A mirror always does. */
     bool has_stamps; /* Two folders need none, unless a mirror or a mount is involved. */
     uint64_t now_ms; /* monotonic */
 };
@@ -43,13 +44,15 @@ void stamps_mark(const struct plan_input *in);
 void stamps_record(const struct plan_input *in);
 /* Whether most files of a local source were recreated unchanged while its mirror was down, as a restore does. */
 bool stamps_show_restore(const struct plan_input *in, const struct tree_plan *plan);
+/* Whether this local file of the target is still as a run has fetched it, or has found it equal to its source. */
+bool stamps_show_unedited(const struct tree_past *past, const struct tree_entry *copy);
 /* Whether someone else has stored this file of the target since the last run. */
 bool stamps_show_other_writer(const struct tree_past *past, const struct tree_entry *copy);
 
 /* hold.c */
 bool hold_is_active(const struct tree_past *past);
 void hold_end(struct tree_past *past);
-/* Begins a hold without a listing, because the source's directory or its disk is gone. */
+/* Prepares a hold without a listing, because the source's directory or its disk is gone. */
 void hold_everything(struct tree_past *past);
 /* Call it when no deletion is pending. */
 void hold_expire_arrivals(struct tree_past *past, uint64_t now_ms);
@@ -58,9 +61,10 @@ bool hold_needs_whole(const struct plan_input *in, bool is_complete);
 void hold_mark_arrivals(const struct plan_input *in);
 void hold_decide(const struct plan_input *in, struct tree_plan *plan);
 void hold_record(const struct plan_input *in); /* after the actions */
-/* For a whole plan: the mirrored files of the target without the held ones; and whether it loses most, or a disk. */
+/* For a whole plan: the mirrored files of the target without the held ones. */
 uint64_t hold_count_files(const struct plan_input *in);
-bool hold_is_due(const struct plan_input *in, const struct tree_plan *plan);
+/* Whether the base has to be stored before the first action. */
+bool hold_needs_memory(const struct tree_past *past);
 
 /* pending_loss.c. Call the first after each reading of the evidence, and the last after the actions. */
 void pending_loss_follow(struct tree_past *past, uint64_t stamp);
