@@ -374,6 +374,7 @@ static int extract(const struct partial_params *params, struct tree target) {
     options.plan.keep_existing = !params->overwrite;
     options.policy.owners &= !params->no_owners;
     options.policy.xattrs &= !params->no_xattrs;
+    options.no_ignore = true; /* A restore from a backup is complete. */
     options.dry_run = params->dry_run;
     options.json = params->json;
 

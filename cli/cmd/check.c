@@ -33,6 +33,7 @@ static int check_run(struct cli_args *args) {
 static const struct cli_option options[] = {
     {"download", 0, NULL, "Also read each stored file, which proves that it can be fetched.", CLI_NO_FIELD},
     {.table = tree_pattern_options},
+    {TREE_IGNORE_OPTION, CLI_FLAG(struct tree_options, no_ignore)},
     {0}};
 
 const struct cli_command command_check = {
@@ -42,7 +43,8 @@ const struct cli_command command_check = {
     .options = options,
     .description =
         "Compares the content of each file in DIRECTORY with its copy in FOLDER, by digest, and changes\n"
-        "nothing. It ignores modes, times, owners, and files that are only in FOLDER.\n\n"
+        "nothing. It ignores modes, times, owners, files that are only in FOLDER, and those that a\n"
+        ".shoalignore in DIRECTORY names.\n\n"
         "Prints each path that is missing, different or unchecked, and then the counts. The exit status is 0\n"
         "if all files are stored, 3 if FOLDER is empty, and 1 if a path was printed or DIRECTORY has no file.\n\n"
         "Example:\n\n"

@@ -317,7 +317,7 @@ static const struct cli_option cp_options[] = {
      CLI_FLAG(struct copy_command, request.if_absent)},
     {NAMES_FENCE_OPTION(struct copy_command, request.fence)},
     {CLI_INCLUDE(tree_common_options, struct copy_command, tree)},
-    {"json", 0, NULL, "With -r, print the summary as {copied, failed, size}.",
+    {"json", 0, NULL, "With -r, print the summary as {copied, ignored, failed, size}.",
      CLI_FLAG(struct copy_command, tree.json)},
     {"at", 0, "TIME", "With a local destination, copy the state of TIME, as 'shoal get' does.", CLI_NO_FIELD},
     {0}};
@@ -334,7 +334,7 @@ const struct cli_command command_cp = {
                    "source, cp is 'shoal put'. With a local destination, it is 'shoal get'.\n\n"
                    "A copy shares its data with the original, so it takes no extra space. Later changes to one do not\n"
                    "affect the other. A coded file that is copied into a replicated bucket is decoded "
-                   "first.\n\n" TREE_PATTERN_USAGE "\n"
+                   "first.\n\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
                    "Example:\n\n"
                    "    shoal cp docs/report.pdf archive/\n",
     .protects_sse = true,
@@ -348,7 +348,8 @@ static const struct cli_option mv_options[] = {
      CLI_FLAG(struct copy_command, request.if_absent)},
     {NAMES_FENCE_OPTION(struct copy_command, request.fence)},
     {CLI_INCLUDE(tree_common_options, struct copy_command, tree)},
-    {"json", 0, NULL, "With -r, print the summary as {moved, failed, size}.", CLI_FLAG(struct copy_command, tree.json)},
+    {"json", 0, NULL, "With -r, print the summary as {moved, ignored, failed, size}.",
+     CLI_FLAG(struct copy_command, tree.json)},
     {0}};
 
 const struct cli_command command_mv = {
@@ -363,7 +364,7 @@ const struct cli_command command_mv = {
         "Each file moves in one transaction, so after any failure it has exactly one of its two names. Retry\n"
         "an interrupted mv -r to move the rest. 'shoal undo' on the old name restores the moved file there;\n"
         "a rename within a file system keeps no such version. mv -r out of one copies all hard links before\n"
-        "it removes them.\n\n" TREE_PATTERN_USAGE "\n"
+        "it removes them.\n\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
         "Example:\n\n"
         "    shoal mv archive/report.pdf archive/2026/report.pdf\n",
     .protects_sse = true,

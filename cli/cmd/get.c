@@ -648,7 +648,9 @@ static const struct cli_option get_options[] = {
     {CLI_INCLUDE(tree_bound_options, struct get, options)},
     {CLI_INCLUDE(tree_local_options, struct get, options)},
     {CLI_INCLUDE(tree_restore_options, struct get, options)},
-    {"json", 0, NULL, "With -r, print the summary as {fetched, skipped, failed, size}. --no-clobber adds {kept}.",
+    {"json", 0, NULL,
+     "With -r, print the summary as {fetched, ignored, skipped, failed, size, trashed, trash}. --no-clobber adds "
+     "{kept}.",
      CLI_FLAG(struct get, options.json)},
     {0}};
 
@@ -664,7 +666,8 @@ const struct cli_command command_get = {
         "written into it; - is standard output.\n\n"
         "A file appears under its name only when it is complete and its digest is verified. Without -r, a\n"
         "new file gets the stored mode less the umask, a replaced file keeps its mode, owner and ACL, and a\n"
-        "symbolic link is fetched as a file that contains its target.\n\n" TREE_PATTERN_USAGE "\n"
+        "symbolic link is fetched as a file that contains its target.\n\n" TREE_TRASH_USAGE
+        "\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
         "Examples:\n\n"
         "    shoal get docs/report.pdf copy.pdf\n"
         "    shoal get -r backup/project/ restored\n",

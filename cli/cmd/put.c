@@ -676,7 +676,8 @@ static const struct cli_option options[] = {
     {CLI_INCLUDE(tree_common_options, struct put, options)},
     {CLI_INCLUDE(tree_local_options, struct put, options)},
     {"json", 0, NULL,
-     "Print {name, version, size, already_stored, sent} for each file, or with -r {stored, skipped, failed, size, "
+     "Print {name, version, size, already_stored, sent} for each file, or with -r {stored, ignored, skipped, failed, "
+     "size, "
      "already_stored, sent}. Sizes are in bytes.",
      CLI_FLAG(struct put, options.json)},
     {0}};
@@ -697,7 +698,7 @@ const struct cli_command command_put = {
         "Exit status 0 means that the data is on the disks of a majority of its replicas. Retry an\n"
         "interrupted put within an hour, and the data that had arrived is not transferred again. A file that\n"
         "grows while it is read is stored as it was when opened; one that is rewritten is not "
-        "stored.\n\n" TREE_PATTERN_USAGE "\n"
+        "stored.\n\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
         "Examples:\n\n"
         "    shoal put report.pdf docs/\n"
         "    shoal put -r project backup/project/\n"

@@ -308,8 +308,9 @@ static const struct cli_option options[] = {
     {CLI_INCLUDE(tree_local_options, struct sync_command, tree)},
     {CLI_INCLUDE(tree_restore_options, struct sync_command, tree)},
     {"json", 0, NULL,
-     "Print the summary as {stored, fetched or copied, unchanged, removed, skipped, failed, size, already_stored, "
-     "sent}. -u adds {newer}, and -v and -n add {actions: [{action, name}]}.",
+     "Print the summary as {stored, fetched or copied, unchanged, removed, ignored, skipped, failed, size, "
+     "already_stored, "
+     "sent}. --back adds {trashed, trash}, -u adds {newer}, and -v and -n add {actions: [{action, name}]}.",
      CLI_FLAG(struct sync_command, tree.json)},
     {0}};
 
@@ -324,7 +325,7 @@ const struct cli_command command_sync = {
     .options = options,
     .description =
         "Stores each file, directory and symbolic link in DIRECTORY that differs from its copy in FOLDER.\n"
-        "FOLDER is BUCKET or BUCKET/PATH. --setuid, --no-metadata and --at require --back; with\n"
+        "FOLDER is BUCKET or BUCKET/PATH. --setuid, --no-metadata, --at and --trash require --back; with\n"
         "--no-metadata, files are compared by content.\n\n"
         "With --two-way, any number of directories share FOLDER. The first run merges, and deletes nothing.\n"
         "Replaced and deleted files stay in DIRECTORY/.shoal-sync/trash for seven days. If the versions of\n"
@@ -333,7 +334,8 @@ const struct cli_command command_sync = {
         "delays all deletions if it has an I/O error, or if it is unreadable and has never been synced.\n"
         "A missing file that an earlier run has excluded or could not read is fetched again. --dry-run shows\n"
         "the pending, held and conflicting files, also beside --watch. Its JSON is {stored, fetched, removed,\n"
-        "trashed, unchanged, held, skipped, failed, size, already_stored, sent, conflicts, up_to_date}.\n\n"
+        "trashed, unchanged, held, ignored, skipped, failed, size, already_stored, sent, conflicts,\n"
+        "up_to_date}.\n\n"
         "--two-way ignores the patterns in DIRECTORY/.shoalignore, which travels, and in\n"
         "DIRECTORY/.shoal-sync/ignore, which does not. The line :junk stands for temporary files and clutter.\n"
         "While a file of patterns is unusable, as in a legacy code page, no other file is synced.\n"
@@ -348,10 +350,11 @@ const struct cli_command command_sync = {
         "conflicts}. Otherwise it is an array, whose objects add {id, machine, directory, readable, state}.\n\n"
         "SOURCE and TARGET may be in any kinds of bucket. A whole encrypted bucket is copied without its\n"
         "key if TARGET is a new bucket, or has the same key.\n\n"
+        "If the source has shrunk by half or lost a disk, --delete holds the deletions back, and fails.\n"
         "Deleting comes last, and is skipped if anything failed. Paths that are excluded, unreadable,\n"
         "impossible to store or outside this client's prefixes are never deleted. The data directory of a\n"
         "node, and files with credentials, job keys or tickets, are never stored, replaced or "
-        "deleted.\n\n" TREE_PATTERN_USAGE "\n"
+        "deleted.\n\n" TREE_TRASH_USAGE "\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
         "Examples:\n\n"
         "    shoal sync --delete --exclude '*.o' project backup/project/\n"
         "    shoal sync --back restored backup/project/\n",

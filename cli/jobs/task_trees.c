@@ -28,7 +28,8 @@ static const struct job_account *account_of(const struct task_files *t) {
 
 /* The policy leaves out owners, extended attributes and set-ID bits. */
 static struct tree_options options_for(enum plan_direction direction) {
-    return (struct tree_options){.command = "agent", .plan.direction = direction, .at_ms = LISTING_NOW};
+    return (struct tree_options){
+        .command = "agent", .plan.direction = direction, .at_ms = LISTING_NOW, .no_ignore = true, .no_trash = true};
 }
 
 /* ---- inputs ------------------------------------------------------------------------------------------------------ */

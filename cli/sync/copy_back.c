@@ -54,7 +54,7 @@ static bool mark_entry(struct transfer *t, struct tree_entry *entry) {
         stored->volume.limits |= VOLUME_NO_MODES | VOLUME_NO_OWNERS;
     }
     entry->hints.has_lost_mode = !stored || stored->metadata.mode == 0;
-    if (stored || !plan_selects(&t->options->filter, entry)) {
+    if (stored || !plan_selects(t->filter, entry)) {
         return false;
     }
     if (volume_has_tag(entry->path)) {

@@ -1,5 +1,5 @@
 #!/bin/sh
-# After a recorded rollback, get warns before it replaces a local file with other content.
+# After a recorded rollback, get warns before it replaces a local file with other content. get -r uses the trash.
 . "$(dirname "$0")/lib.sh"
 
 cd "$work" || exit 1
@@ -51,13 +51,15 @@ is_silent '--no-clobber for one file' --no-clobber docs/a copy
 is_silent 'standard output' docs/a -
 diff -r later copy || fail 'a later version is gone'
 
-warns 'a dry run' -r --dry-run docs/ copy
 warns 'one file' docs/a copy/a
 warns 'with --resume' --resume docs/b copy/b
 warns 'several files' docs/same docs/a docs/b copy
-warns 'a tree' -r --json docs/ copy
-[ "$(jq -c '[.fetched, .failed]' stdout)" = '[5,0]' ] || fail "the summary is $(cat stdout)"
-diff -r new copy || fail 'the warning has kept a file'
+rm -r copy && cp -a later copy
+refused 0 'would move to the trash: 2' 'a dry run' "$SHOAL" get -r --dry-run docs/ copy
+refused 0 'are kept for' 'a tree' "$SHOAL" get -r --json docs/ copy
+[ "$(jq -c '[.fetched, .trashed, .failed]' stdout)" = '[5,2,0]' ] || fail "the summary is $(cat stdout)"
+diff -r new copy || fail 'a later version is still in the tree'
+cmp later/b "$(jq -r .trash stdout)/b" || fail 'the trash lacks a later version'
 
 expect 0 'the end of the loss' "$SHOAL" lost --accept
-is_silent 'an accepted loss' -r docs/ later
+is_silent 'an accepted loss' docs/a docs/b later

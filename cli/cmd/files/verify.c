@@ -12,6 +12,7 @@
 #include "cli/term/shell_text.h"
 #include "cli/tree/copy/kind.h"
 #include "cli/tree/copy/filter_review.h"
+#include "cli/tree/copy/ignore_files.h"
 #include "cli/tree/list/remote_index.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -220,9 +221,9 @@ static enum verify_result compare_listed(struct tree_verifier *v, struct verify_
 /* The entries of a directory stand for it. One that was not read may hide selected files. */
 static bool is_compared(struct transfer *t, size_t index) {
     const struct tree_entry *entry = t->source.all[index];
-    const bool is_selected = plan_selects(&t->options->filter, entry);
+    const bool is_selected = plan_selects(t->filter, entry);
     if (entry->is_directory && entry->state != ENTRY_PRESENT) {
-        return filter_descends(&t->options->filter, entry_stored_path(entry));
+        return filter_descends(t->filter, entry_stored_path(entry));
     }
     const bool has_entries = index + 1 < t->source.count && t->source.all[index + 1]->parent == entry;
     return is_selected && !has_entries;
@@ -269,9 +270,17 @@ static int summarize(struct tree_verifier *v) {
     const uint64_t absent = v->counts[VERIFY_MISSING] + v->counts[VERIFY_DIFFERENT];
     const uint64_t failures = absent + v->counts[VERIFY_UNCHECKED];
     for (int i = 0; i < VERIFY_RESULTS; i++) {
-        printf("%" PRIu64 " %s%s", v->counts[i], result_names[i], i + 1 < VERIFY_RESULTS ? ", " : "\n");
+        printf("%s%" PRIu64 " %s", i > 0 ? ", " : "", v->counts[i], result_names[i]);
     }
+    if (t->ignored > 0) {
+        printf(", %" PRIu64 " ignored", t->ignored);
+    }
+    putchar('\n');
     TRY(cli_finish_output());
+    if (t->ignored > 0) {
+        cli_warning("the ignored files may exist only in %s; before you delete it, list them with --no-ignore",
+                    SHELL_WORD(t->from));
+    }
     t->plan.selected = failures + v->counts[VERIFY_EQUAL];
     (void)filter_review(t);
     if (t->plan.selected == 0) {
@@ -308,6 +317,7 @@ static int verify(struct tree_verifier *v, const struct tree_scope *scope) {
     }
 
     TRY(t->gave_up);
+    t->ignored = ignore_files_count(t, &t->options->filter, &(const struct tree_entries){0});
     compare_listings(v);
     TRY(compare_downloads(v));
     for (size_t i = 0; i < v->item_count; i++) {
@@ -331,6 +341,7 @@ int tree_verify(struct tree_options *options, const struct tree *directory, cons
     v->downloads = downloads;
     transfer_init(&v->transfer, options, directory, folder, NULL);
     scope_init(&scope, NULL, 0);
+    ignore_files_begin(&v->transfer, &scope);
     const int exit_code = verify(v, &scope);
     scope_release(&scope);
     transfer_release(&v->transfer);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/sync/twoway/internal.h"
+#include "cli/tree/copy/ignore_files.h"
 #include "cli/tree/disk/live_files.h"
 #include "cli/tree/list/filter_file.h"
 #include "cli/tree/list/scan.h"
@@ -404,6 +405,10 @@ int ignore_list(struct two_way_pass *pass) {
         }
         TRY(update(pass, true));
         if (pass->rules == pass->sync->ignore.rules) {
+            struct transfer *up = &pass->up;
+            up->ignored = pass->sync->params.watches
+                              ? 0
+                              : ignore_files_count(up, &pass->sync->params.options->filter, &up->destination);
             return CLI_DONE;
         }
         adopt(pass);

@@ -177,7 +177,7 @@ static void print_json(const struct two_way_pass *last, bool is_up_to_date) {
              json_uint("unchanged", sum->unchanged), json_uint("held", counts->held),
              json_uint("skipped", counts->skipped), json_uint("failed", counts->failed), json_uint("size", sum->size),
              json_uint("already_stored", sum->already_stored), json_uint("sent", sum->sent),
-             json_bool("up_to_date", is_up_to_date));
+             json_uint("ignored", last->up.ignored), json_bool("up_to_date", is_up_to_date));
     json_open_array(json, "conflicts");
     EACH_ITEM(item, last) {
         if (report_is_conflict(item)) {
@@ -224,6 +224,7 @@ void report_summary(const struct two_way_pass *last, bool is_complete) {
     print_count(sum->trashed, "moved to the trash");
     print_count(conflicts, "in conflict");
     print_count(counts->held, "held");
+    print_count(last->up.ignored, "ignored");
     print_count(counts->skipped, "left out");
     print_count(counts->failed, "failed");
     puts(is_complete ? "" : "; the rest was not tried");

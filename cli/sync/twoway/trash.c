@@ -2,26 +2,16 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "cli/tree/copy/trash.h"
 #include "cli/tree/list/scan.h"
 #include "cli/sync/twoway/internal.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define KEEP_MS ((uint64_t)7 * 24 * 3600000)
-#define STAT_BLOCK_SIZE 512
-#define TIME_NAME_SIZE 32
 #define ATTEMPTS_MAX 1000
-
-/* These names sort by time, and have no colon. */
-static void name_of_time(uint64_t time_ms, char out[TIME_NAME_SIZE]) {
-    const time_t seconds = (time_t)(time_ms / 1000);
-    struct tm parts = {0};
-    (void)gmtime_r(&seconds, &parts);
-    (void)strftime(out, TIME_NAME_SIZE, "%Y-%m-%dT%H%M%SZ", &parts);
-}
 
 /* It follows no link, because the trash may hold some. */
 static bool move_below(int directory, char *path, int from_directory, const char *from) {
@@ -38,8 +28,8 @@ static bool move_below(int directory, char *path, int from_directory, const char
 }
 
 bool trash_take(const struct two_way *sync, int directory, const char *name, const char *path) {
-    char time[TIME_NAME_SIZE], suffix[TIME_NAME_SIZE] = "", target[2 * PATH_MAX];
-    name_of_time(sys_wall_ms(), time);
+    char time[TRASH_TIME_SIZE], suffix[TRASH_TIME_SIZE] = "", target[2 * PATH_MAX];
+    tree_trash_name_time(sys_wall_ms(), time);
     for (unsigned attempt = 2; attempt < ATTEMPTS_MAX; attempt++) {
         (void)snprintf(target, sizeof(target), HOME_TRASH "/%s%s/%s", time, suffix, path);
         if (move_below(sync->home, target, directory, name)) {
@@ -56,35 +46,7 @@ bool trash_take(const struct two_way *sync, int directory, const char *name, con
     return false;
 }
 
-static bool is_real_name(const char *name) {
-    return name[0] != '\0' && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
-}
-
 /* ---- the oldest files -------------------------------------------------------------------------------------------- */
-
-/* Returns the bytes that the removal of a tree frees. A file that cannot be removed stays for the next attempt. */
-static uint64_t visit_tree(int parent, const char *name, bool removes) {
-    struct tree_entries names = {0};
-    struct stat st;
-    uint64_t bytes = 0;
-    if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
-        return 0;
-    }
-    const int directory = S_ISDIR(st.st_mode) ? safe_open(parent, name, O_RDONLY | O_DIRECTORY) : -1;
-    (void)scan_names(directory, &names);
-    for (size_t i = 0; i < names.count; i++) {
-        if (is_real_name(names.all[i]->path)) {
-            bytes += visit_tree(directory, names.all[i]->path, removes);
-        }
-    }
-    entries_release(&names);
-    sys_close(directory);
-    if (removes && unlinkat(parent, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0) != 0) {
-        return bytes;
-    }
-    const bool has_other_names = !S_ISDIR(st.st_mode) && st.st_nlink > 1;
-    return has_other_names ? bytes : bytes + (uint64_t)st.st_blocks * STAT_BLOCK_SIZE;
-}
 
 /* Visits the directories that are older than `time`, and further ones until it has found `wanted_bytes`. */
 static uint64_t visit_oldest(const struct two_way *sync, const char *time, uint64_t wanted_bytes, bool removes) {
@@ -94,8 +56,8 @@ static uint64_t visit_oldest(const struct two_way *sync, const char *time, uint6
     (void)scan_names(trash, &names);
     for (size_t i = 0; i < names.count; i++) {
         const char *name = names.all[i]->path;
-        if (is_real_name(name) && (strcmp(name, time) < 0 || bytes < wanted_bytes)) {
-            bytes += visit_tree(trash, name, removes);
+        if (scan_is_real_name(name) && (strcmp(name, time) < 0 || bytes < wanted_bytes)) {
+            bytes += tree_trash_visit(trash, name, removes);
         }
     }
     entries_release(&names);
@@ -104,8 +66,8 @@ static uint64_t visit_oldest(const struct two_way *sync, const char *time, uint6
 }
 
 void trash_expire(const struct two_way *sync) {
-    char oldest[TIME_NAME_SIZE];
-    name_of_time(saturating_sub(sys_wall_ms(), KEEP_MS), oldest);
+    char oldest[TRASH_TIME_SIZE];
+    tree_trash_name_time(saturating_sub(sys_wall_ms(), KEEP_MS), oldest);
     (void)visit_oldest(sync, oldest, 0, true);
 }
 

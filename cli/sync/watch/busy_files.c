@@ -33,7 +33,7 @@ void busy_files_defer(struct mirror *mirror, const struct transfer *t, struct tr
     if (!copy || (copy->size == entry->size && copy->metadata.mtime_ns == entry->metadata.mtime_ns)) {
         return;
     }
-    if (entry->state != ENTRY_PRESENT || !plan_selects(&t->options->filter, entry)) {
+    if (entry->state != ENTRY_PRESENT || !plan_selects(t->filter, entry)) {
         return;
     }
     struct paced_change change = {

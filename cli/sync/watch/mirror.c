@@ -114,14 +114,17 @@ static void path_postponed(void *mirror, const char *path) {
 }
 
 static void print_counts(const struct tree_counts *counts, bool is_whole, bool has_succeeded) {
-    char time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
+    char time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX], ignored[sizeof(",  ignored") + 3 * sizeof(counts->ignored)] = "";
     if (!is_whole && has_succeeded && counts->copied == 0 && counts->removed == 0) {
         return;
     }
     format_time(sys_wall_ms(), time);
     format_size(counts->bytes, size);
-    cli_print_line(stdout, "%s %s: %" PRIu64 " copied (%s), %" PRIu64 " removed%s", time,
-                   is_whole ? "whole tree" : "changes", counts->copied, size, counts->removed,
+    if (counts->ignored > 0) {
+        (void)snprintf(ignored, sizeof(ignored), ", %" PRIu64 " ignored", counts->ignored);
+    }
+    cli_print_line(stdout, "%s %s: %" PRIu64 " copied (%s), %" PRIu64 " removed%s%s", time,
+                   is_whole ? "whole tree" : "changes", counts->copied, size, counts->removed, ignored,
                    has_succeeded ? "" : "; incomplete, will retry");
 }
 
@@ -131,6 +134,7 @@ static void print_pass(struct mirror *mirror, const struct tree_pass *pass, bool
     sum->copied += pass->counts.copied;
     sum->bytes += pass->counts.bytes;
     sum->removed += pass->counts.removed;
+    sum->ignored = MAX(sum->ignored, pass->counts.ignored);
     mirror->owes_whole |= !pass->paths;
     const bool has_rest = mirror->outlook.is_busy || mirror->outlook.rename_wait_ms > 0;
     if (mirror->owes_whole && has_rest && has_succeeded) {
@@ -188,7 +192,7 @@ static int sync_pass(struct mirror *mirror, struct tree_pass *pass) {
     const int exit_code = tree_sync(mirror->options, mirror->source, mirror->target, pass);
     mirror_disks_add_root(mirror);
     if (exit_code == CLI_DONE && !mirror->has_succeeded &&
-        pass->counts.copied + pass->counts.unchanged + pass->counts.skipped == 0) {
+        pass->counts.copied + pass->counts.unchanged + pass->counts.skipped + pass->counts.ignored == 0) {
         cli_warning("%s has no files to copy yet", mirror->source->root);
     }
     mirror->has_succeeded |= exit_code == CLI_DONE;

@@ -19,10 +19,9 @@ const struct cli_option mirror_option_table[] = {
     {"two-way", 0, NULL, "Copy the changes of each side to the other, deletions too. A conflict keeps both files.",
      CLI_FLAG(struct mirror_options, two_way)},
     {"hold", 0, NULL,
-     "Keep the missing files, and fail, if the source has lost a disk or most files (default with --watch or "
-     "--two-way).",
+     "Also hold deletions back if new files have replaced most old ones (default with --watch or --two-way).",
      CLI_FLAG(struct mirror_options, hold)},
-    {"no-hold", 0, NULL, "Delete such files without a warning, as long as the source has any file.",
+    {"no-hold", 0, NULL, "Hold no deletions back, as long as the source has any file.",
      CLI_FLAG(struct mirror_options, no_hold)},
     {"restore-held", 0, NULL, "Copy the files whose deletion is held back to the side that lacks them, with --two-way.",
      CLI_FLAG(struct mirror_options, restore_held)},
@@ -44,7 +43,7 @@ int mirror_check_options(struct cli_args *args, const struct mirror_options *opt
     }
     const char *one_way =
         "back folders from-swarm to-swarm bucket-settings decrypt update at checksum source-id owners "
-        "setuid no-metadata";
+        "setuid no-metadata no-ignore trash no-trash";
     if (options->two_way && cli_check_options(args, "with --two-way", cli_given(args, one_way), 0) == CLI_STOP) {
         return CLI_STOP;
     }

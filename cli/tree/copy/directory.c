@@ -8,6 +8,8 @@
 
 #include "cli/tree/copy/directory_internal.h"
 #include "cli/tree/copy/folder.h"
+#include "cli/tree/copy/ignore_files.h"
+#include "cli/tree/copy/last_copy.h"
 #include "cli/tree/disk/live_files.h"
 #include "cli/tree/disk/metadata_io.h"
 #include "cli/tree/list/scan.h"
@@ -103,7 +105,7 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
     struct scan_params scan = {.root = side->root,
                                .root_path = side->tree->root,
                                .prefix = other->kind == &tree_folder_kind ? other->root : NULL,
-                               .filter = &options->filter,
+                               .filter = t->filter,
                                .guard = side->tree->is_scratch ? NULL : &side->guard,
                                .stored = other_listing(side),
                                .policy = options->policy,
@@ -123,7 +125,9 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
 }
 
 static int list_directory(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
-    const struct scan_params scan = scan_params_of(side);
+    struct scan_params scan = scan_params_of(side);
+    scan.enters = ignore_files_enter;
+    scan.ctx = side;
     if (!side->tree->is_scratch && !scope->needs_one_file) {
         directory_fit(side, scope, other_listing(side));
     }
@@ -132,7 +136,7 @@ static int list_directory(struct tree_side *side, const struct tree_scope *scope
     } else {
         entries_finish(out);
     }
-    return CLI_DONE;
+    return ignore_files_read(side, scope, out);
 }
 
 int directory_compare(const struct tree_side *side, struct tree_entries *local, const struct tree_entries *stored) {
@@ -310,4 +314,5 @@ const struct tree_kind_ops tree_directory_kind = {.begin = open_root,
                                                   .open = open_file,
                                                   .read = read_file,
                                                   .examine = directory_examine,
+                                                  .review = last_copy_review_plan,
                                                   .apply = directory_apply};

@@ -15,6 +15,8 @@
 #include "node/system/kernel.h"
 #include "node/system/system.h"
 
+#define NOT_REPLACED (-1) /* is no errno */
+
 struct file_restoring {
     struct tree_restoring *tree;
     struct tree_entry *entry;
@@ -26,6 +28,7 @@ struct file_restoring {
     const char *base;
     struct temp_file temp; /* fd -1: the content is a link's target and goes into the worker's block */
     struct metadata_failure failure;
+    struct trash_item old;
 };
 
 const char *restore_path(const struct tree_restoring *tree, const struct tree_entry *entry, char out[PATH_MAX]) {
@@ -120,6 +123,30 @@ static int check_not_edited(struct file_restoring *f) {
     return CLI_DONE;
 }
 
+/* The file may have appeared or changed since the scan. `scanned` is its entry in the destination, or NULL. */
+static int save_old(struct tree_restoring *tree, const struct tree_entry *scanned, struct trash_item *item) {
+    struct transfer *t = tree->transfer;
+    if (t->options->no_trash) {
+        return CLI_DONE;
+    }
+    if (fstatat(item->parent, item->name, &item->st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return errno == ENOENT ? CLI_DONE : transfer_error(t, t->to, item->path, strerror(errno));
+    }
+    const bool is_as_scanned =
+        scanned && item->st.st_ino == scanned->inode && !directory_was_written(scanned, &item->st);
+    const bool has_content = S_ISREG(item->st.st_mode) || S_ISLNK(item->st.st_mode);
+    if (!has_content || (is_as_scanned && !scanned->plan.is_only_copy)) {
+        return CLI_DONE;
+    }
+    return tree_trash_keep(&tree->trash, item);
+}
+
+static int prepare_replacement(struct file_restoring *f) {
+    TRY(check_not_edited(f));
+    f->old = (struct trash_item){.parent = f->parent, .name = f->base, .path = f->entry->path};
+    return save_old(f->tree, f->entry->counterpart, &f->old);
+}
+
 /* With the time of its download, a file could seem newer to --update than its next version. */
 static int date_for_update(struct file_restoring *f) {
     const struct transfer *t = f->tree->transfer;
@@ -153,7 +180,7 @@ static int write_link(struct file_restoring *f, uint64_t size) {
     (void)snprintf(above, sizeof(above), "%s/%s", f->tree->transfer->to, restore_path(f->tree, f->entry->parent, path));
     const struct file_metadata attempted = volume_attempted(&f->entry->volume, &f->source.metadata);
     f->failure = metadata_apply_link(f->parent, above, f->temp.name, &attempted);
-    TRY(check_not_edited(f));
+    TRY(prepare_replacement(f));
     if (renameat(f->parent, f->temp.name, f->parent, f->base) != 0) {
         return fail_with(f, errno);
     }
@@ -183,6 +210,14 @@ static int inherit_access(struct file_restoring *f) {
     return error == 0 ? CLI_DONE : fail_with(f, error);
 }
 
+/* The stamp has the mtime in place of the ctime until stamp_copies has confirmed it. */
+static void note_written(struct file_restoring *f) {
+    struct stat st;
+    if (f->tree->transfer->options->memory && fstat(f->temp.fd, &st) == 0) {
+        f->entry->run.written = stamp_of_inode(st.st_ino, metadata_time_of(&st.st_mtim));
+    }
+}
+
 static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
     const struct volume *volume = &f->entry->volume;
@@ -210,7 +245,8 @@ static int write_file(struct file_restoring *f, uint64_t size) {
         return fail_with(f, errno);
     }
 
-    TRY(check_not_edited(f));
+    note_written(f);
+    TRY(prepare_replacement(f));
     error = temp_file_commit(&f->temp, f->parent, f->base);
     if (error) {
         return fail_with(f, error);
@@ -275,6 +311,7 @@ int restore_file(void *ctx, struct pool_worker *worker, void *action) {
         exit_code = fail(&f, strerror(errno));
     } else {
         exit_code = reuse_or_fetch(&f);
+        tree_trash_settle(&f.tree->trash, &f.old, exit_code == CLI_DONE);
     }
     sys_close(f.parent);
     if (exit_code != CLI_DONE) {
@@ -287,7 +324,7 @@ int restore_file(void *ctx, struct pool_worker *worker, void *action) {
     return metadata_report_failure(shown, f.failure);
 }
 
-/* Returns 0 or an errno. */
+/* Returns 0, an errno, or NOT_REPLACED after an error that it has printed. */
 static int make_hard_link(struct tree_restoring *tree, const struct tree_entry *entry) {
     char path[PATH_MAX], target_path[PATH_MAX], temp[TEMP_NAME_SIZE];
     const char *base, *target_base;
@@ -312,9 +349,13 @@ static int make_hard_link(struct tree_restoring *tree, const struct tree_entry *
         goto done;
     }
 
-    if (renameat(parent, temp, parent, base) != 0) {
+    struct trash_item old = {.parent = parent, .name = base, .path = entry->path};
+    if (save_old(tree, entry->counterpart, &old) != CLI_DONE) {
+        error = NOT_REPLACED;
+    } else if (renameat(parent, temp, parent, base) != 0) {
         error = errno;
     }
+    tree_trash_settle(&tree->trash, &old, error == 0);
     (void)unlinkat(parent, temp, 0); /* rename keeps both names if they are the same file already */
 
 done:
@@ -330,6 +371,9 @@ int restore_hard_link(void *ctx, struct pool_worker *worker, void *action) {
         return restore_file(ctx, worker, action);
     }
     int error = make_hard_link(r, entry);
+    if (error == NOT_REPLACED) {
+        return CLI_FAILED;
+    }
     if (error) {
         cli_warning("%s/%s: cannot make a hard link: %s; restoring a copy", r->transfer->to, entry->path,
                     strerror(error));

@@ -3,12 +3,14 @@
 #define SHOAL_TREE_DIRECTORY_INTERNAL_H
 
 #include "cli/tree/copy/reuse.h"
+#include "cli/tree/copy/trash.h"
 #include "cli/tree/disk/safe_path.h"
 
 struct tree_restoring {
     struct transfer *transfer;
     int root;
     struct reuse_index reusable;
+    struct tree_trash trash;
     bool swapped;         /* staged entries have their final names */
     atomic_bool withheld; /* some metadata was not restored for lack of trust or privilege */
     atomic_uint dropped;  /* the volume_losses of the written entries */

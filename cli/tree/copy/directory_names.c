@@ -26,14 +26,14 @@ struct tree_fitting {
     int fd; /* of the current directory, or -1 */
 };
 
-static bool is_selected(struct tree_options *options, const struct tree_entry *entry) {
+static bool is_selected(struct filter *filter, const struct tree_entry *entry) {
     if (entry->state != ENTRY_PRESENT) {
         return false;
     }
-    if (entry->is_directory && filter_descends(&options->filter, entry_stored_path(entry))) {
+    if (entry->is_directory && filter_descends(filter, entry_stored_path(entry))) {
         return true;
     }
-    return plan_selects(&options->filter, entry);
+    return plan_selects(filter, entry);
 }
 
 /* ---- another spelling -------------------------------------------------------------------------------------------- */
@@ -46,7 +46,7 @@ static bool deletes_freely(const struct tree_fitting *f) {
 /* The planner matches patterns with stored names, so it would miss an --exclude of the local spelling. */
 static bool is_excluded(void *ctx, const struct local_name *name, const char *existing) {
     const struct tree_fitting *f = ctx;
-    struct filter *filter = &f->options->filter;
+    struct filter *filter = f->side->transfer->filter;
     struct stat st;
     const bool is_directory = fstatat(f->fd, existing, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode);
     char *path = entries_join(f->stored->all[name->index]->parent->path, existing);
@@ -79,7 +79,8 @@ static struct local_name *list_children(const struct tree_fitting *f, size_t ind
         if (entry->parent != directory) {
             continue;
         }
-        const bool is_written = f->writes && entry_fits(entry, &directory->volume) && is_selected(f->options, entry);
+        const bool is_written =
+            f->writes && entry_fits(entry, &directory->volume) && is_selected(f->side->transfer->filter, entry);
         names[count++] = (struct local_name){.stored = entry->path + (size > 0 ? size + 1 : 0),
                                              .is_directory = entry->is_directory,
                                              .is_written = is_written,
@@ -149,7 +150,7 @@ static bool may_have_other_names(const struct tree_fitting *f, const struct volu
 static void fit_directory(struct tree_fitting *f, size_t index) {
     struct tree_entry *entry = f->stored->all[index];
     f->fd = -1;
-    if (f->side->root >= 0 && (!entry->parent || is_selected(f->options, entry))) {
+    if (f->side->root >= 0 && (!entry->parent || is_selected(f->side->transfer->filter, entry))) {
         f->fd = safe_open(f->side->root, local_path(f, index), O_RDONLY | O_DIRECTORY);
         if (f->fd < 0 && f->writes && (errno == EIO || errno == EMFILE || errno == ENFILE || errno == ENOMEM)) {
             entry->state = ENTRY_UNREADABLE; /* The scan may succeed, but the limits of the disk stay unknown. */
@@ -211,7 +212,7 @@ void directory_fit(const struct tree_side *side, const struct tree_scope *scope,
 void directory_report_names(struct transfer *t) {
     for (size_t i = 0; i < t->source.count; i++) {
         const struct tree_entry *entry = t->source.all[i];
-        if (entry->naming == NAMING_OWN || !is_selected(t->options, entry)) {
+        if (entry->naming == NAMING_OWN || !is_selected(t->filter, entry)) {
             continue;
         }
         const char *name = sys_base_name(entry->stored_path);

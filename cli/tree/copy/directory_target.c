@@ -12,7 +12,6 @@
 #include "cli/tree/copy/directory_internal.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/copy/folder.h"
-#include "cli/tree/copy/last_copy.h"
 #include "cli/tree/disk/metadata_io.h"
 #include "cli/tree/copy/omissions.h"
 #include "cli/tree/list/scan.h"
@@ -251,19 +250,6 @@ static int remove_entry(int parent, const char *base, const struct tree_entry *e
     return unlinkat(parent, base, entry->is_directory ? AT_REMOVEDIR : 0);
 }
 
-/* Fails with ESTALE if the file is not the one that the scan saw. */
-static int remove_if_unchanged(int parent, const char *base, const struct tree_entry *entry) {
-    struct stat st;
-    if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
-        return -1;
-    }
-    if (!entry->is_directory && has_changed(entry, &st)) {
-        errno = ESTALE;
-        return -1;
-    }
-    return remove_entry(parent, base, entry);
-}
-
 /* The old entry has been deleted, so a file of that name was written during the run. */
 static int rename_to_final(int parent, const char *base, const struct tree_entry *entry) {
     const char *name = sys_base_name(entry->path);
@@ -274,11 +260,38 @@ static int rename_to_final(int parent, const char *base, const struct tree_entry
     return errno == ENOENT ? renameat(parent, base, parent, name) : -1;
 }
 
+/* Returns 0 or an errno, which is ESTALE if the file is not the one that the scan saw. */
+static int open_if_unchanged(const struct tree_restoring *r, const struct tree_entry *entry, struct trash_item *out) {
+    *out = (struct trash_item){.path = entry->path};
+    out->parent = safe_open_parent(r->root, entry->path, &out->name);
+    if (out->parent < 0 || fstatat(out->parent, out->name, &out->st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return errno;
+    }
+    return !entry->is_directory && has_changed(entry, &out->st) ? ESTALE : 0;
+}
+
+static void spare_directories(struct tree_entry *entry) {
+    for (; entry; entry = entry->parent) {
+        entry->run.is_spared = true;
+    }
+}
+
 static void delete_entry(struct tree_restoring *r, const struct plan_action *action) {
     struct transfer *t = r->transfer;
     struct tree_entry *entry = action->entry;
+    struct trash_item old;
     CHECK(!entry->plan.is_protected);
-    const int error = at_parent(r, entry->path, remove_if_unchanged, entry);
+    int error = open_if_unchanged(r, entry, &old);
+    if (error == 0 && entry->plan.is_only_copy && tree_trash_keep(&r->trash, &old) != CLI_DONE) {
+        transfer_fail(t, entry);
+        spare_directories(entry->parent);
+        goto done;
+    }
+    if (error == 0 && remove_entry(old.parent, old.name, entry) != 0) {
+        error = errno;
+    }
+    tree_trash_settle(&r->trash, &old, error == 0);
+
     if (error == 0) {
         transfer_done(t, action);
     } else if (error == ESTALE || error == ENOTEMPTY || error == EEXIST) {
@@ -287,6 +300,8 @@ static void delete_entry(struct tree_restoring *r, const struct plan_action *act
     } else if (error != ENOENT) {
         fail_if(r, entry, error);
     }
+done:
+    sys_close(old.parent);
 }
 
 /* Signals wait until the end: the old entry of a swap must not go without the new one taking its name. */
@@ -357,13 +372,20 @@ static void respell(struct tree_restoring *r) {
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
 
-/* This comes after the links and renames, which change a ctime. */
+/* This comes after the links and renames, which change a ctime. A copy that was edited meanwhile gets no stamp, which
+ * would later keep that edit out of the trash. */
 static void stamp_copies(const struct tree_restoring *r) {
     const struct transfer *t = r->transfer;
     for (size_t i = 0; t->options->memory && i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
+        const struct file_stamp written = entry->run.written;
         struct stat st;
-        if (entry->run.is_transferred && fstatat(r->root, entry->path, &st, AT_SYMLINK_NOFOLLOW) == 0) {
+        entry->run.written = (struct file_stamp){0};
+        if (!entry->run.is_transferred || fstatat(r->root, entry->path, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+            continue;
+        }
+        const struct file_stamp found = stamp_of_inode(st.st_ino, metadata_time_of(&st.st_mtim));
+        if (memcmp(&found, &written, sizeof(found)) == 0) {
             entry->run.written = stamp_of_inode(st.st_ino, metadata_time_of(&st.st_ctim));
         }
     }
@@ -371,6 +393,7 @@ static void stamp_copies(const struct tree_restoring *r) {
 
 static void execute(struct tree_restoring *r) {
     struct transfer *t = r->transfer;
+    tree_trash_open(&r->trash, t);
     reuse_index_init(&r->reusable, t, folder_delta_applies(t));
     unlock_directories(r);
     create_directories(r);
@@ -388,6 +411,7 @@ static void execute(struct tree_restoring *r) {
     } else {
         discard_staged(r);
     }
+    tree_trash_close(&r->trash);
 
     relock_directories(r);
     retry_metadata(r, S_IFDIR);
@@ -466,7 +490,6 @@ static bool is_blank_root(const struct transfer *t) {
 
 int directory_examine(struct transfer *t) {
     directory_report_names(t);
-    last_copy_check_tree(t);
     TRY(remote_records_load(t, &t->source, &t->destination));
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];

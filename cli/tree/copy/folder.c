@@ -61,17 +61,17 @@ struct path_lookup {
 /* Returns whether the listing must continue. */
 static bool add_listed(void *ctx, const struct shoal_file *file) {
     const struct folder_listing *l = ctx;
-    struct tree_options *options = l->side->transfer->options;
+    const struct transfer *t = l->side->transfer;
     const struct tree_entry *entry =
-        remote_index_add(l->entries, l->side->tree->root, !plan_keeps_names(&options->plan), file);
-    return !l->scope->needs_one_file || !entry || !plan_takes_file(&options->filter, entry);
+        remote_index_add(l->entries, l->side->tree->root, !plan_keeps_names(&t->options->plan), file);
+    return !l->scope->needs_one_file || !entry || !plan_takes_file(t->filter, entry);
 }
 
 static int list_below(struct folder_listing *l, const char *prefix) {
     struct transfer *t = l->side->transfer;
     const bool may_have_gaps = l->side == &t->source_side && !t->options->plan.delete_extra;
     bool has_gaps = false;
-    const bool ends_soon = l->scope->needs_one_file && t->options->filter.count == 0;
+    const bool ends_soon = l->scope->needs_one_file && filter_is_empty(t->filter);
     const struct listing_params params = {.shoal = l->side->shoal,
                                           .prefix = prefix,
                                           .options.page_size = ends_soon ? SEARCH_PAGE_SIZE : 0,

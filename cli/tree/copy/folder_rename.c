@@ -22,7 +22,8 @@ static bool new_names_fit(const struct transfer *transfer) {
 /* Whether the whole of a directory moves to another one in the same bucket. */
 static bool may_be_rename(const struct transfer *transfer) {
     const struct tree_options *options = transfer->options;
-    if (options->plan.direction != PLAN_MOVE || options->filter.count > 0 || options->dry_run) {
+    if (options->plan.direction != PLAN_MOVE || options->filter.count > 0 || transfer->ignored > 0 ||
+        options->dry_run) {
         return false;
     }
     const bool names_bucket = folder_is_bucket(transfer->from) || folder_is_bucket(transfer->to);

@@ -46,6 +46,8 @@ struct tree_kind_ops {
 
     /* A target; NULL otherwise. `examine` adds to both listings the facts that the planner needs. */
     int (*examine)(struct transfer *t);
+    /* Adds facts about the files that the plan destroys, also in a dry run. May be NULL. */
+    int (*review)(struct transfer *t);
     /* Executes the plan. An action that fails is only counted. */
     int (*apply)(struct transfer *t);
 };

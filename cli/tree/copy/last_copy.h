@@ -1,5 +1,5 @@
-/* The warning of `get` before it replaces a local file while the swarm has a pending loss. That file may be the last
- * copy of a later version. `sync` keeps such files instead. */
+/* Finds the local files that a download would destroy, although they may be the last copy of their content. In a tree,
+ * those go to the trash. The `get` of a single file warns while the swarm has a pending loss. */
 #ifndef SHOAL_TREE_LAST_COPY_H
 #define SHOAL_TREE_LAST_COPY_H
 
@@ -14,7 +14,7 @@ struct last_copy_check {
 /* For an existing local file that `stored` is about to replace. */
 void last_copy_check_file(struct last_copy_check *check, const struct cli_args *args, struct shoal *shoal,
                           const struct shoal_file *stored, const char *path);
-/* For the listings of a restore, so that a dry run warns too. */
-void last_copy_check_tree(const struct transfer *t);
+/* Sets `is_only_copy` in the destination of a restore's plan. Returns an exit code. */
+int last_copy_review_plan(struct transfer *t);
 
 #endif

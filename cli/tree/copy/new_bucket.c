@@ -59,7 +59,7 @@ void new_bucket_note(const struct tree_options *options, const struct bucket_des
 static bool stores_a_name(const struct transfer *t) {
     for (size_t i = folder_is_bucket(t->to) ? 1 : 0; i < t->source.count; i++) {
         const struct tree_entry *entry = t->source.all[i];
-        if (entry->state == ENTRY_PRESENT && !entry->is_implied && plan_selects(&t->options->filter, entry)) {
+        if (entry->state == ENTRY_PRESENT && !entry->is_implied && plan_selects(t->filter, entry)) {
             return true;
         }
     }

@@ -110,6 +110,14 @@ static int read_restore_flag(const struct cli_value *value) {
     return cli_read_flag(value);
 }
 
+static int read_trash(const struct cli_value *value) {
+    struct tree_options *o = value->state;
+    o->tree_option = o->restore_option = value->option->name;
+    o->no_trash = !value->text;
+    o->trash = value->text;
+    return CLI_END;
+}
+
 static void note_bound(const struct cli_value *value) {
     struct tree_options *o = value->state;
     o->tree_option = value->option->name;
@@ -159,6 +167,7 @@ const struct cli_option tree_pattern_options[] = {PATTERN_ROWS, {0}};
 
 const struct cli_option tree_common_options[] = {
     PATTERN_ROWS,
+    {TREE_IGNORE_OPTION, CLI_FIELD(read_tree_flag, bool, struct tree_options, no_ignore)},
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.",
      CLI_FIELD(read_tree_flag, bool, struct tree_options, dry_run)},
     {"verbose", 'v', NULL, "Print each action when it is done.", CLI_FLAG(struct tree_options, verbose)},
@@ -187,6 +196,9 @@ const struct cli_option tree_restore_options[] = {
      "Restore the state of TIME, from kept versions: 2026-01-31, '2026-01-31 14:00' (local time), "
      "2026-01-31T13:00:00Z or '2h ago'.",
      CLI_FIELD(read_at, uint64_t, struct tree_options, at_ms)},
+    {"trash", 0, "DIR", "Keep the trash in DIR, which must be outside the tree.", .read = read_trash, .nonempty = true},
+    {"no-trash", 0, NULL, "Destroy replaced and deleted local files, even if they were never stored.",
+     .read = read_trash},
     {0}};
 
 int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recursive) {

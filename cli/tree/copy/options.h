@@ -10,11 +10,19 @@ extern const struct cli_option tree_common_options[], tree_local_options[], tree
 /* The patterns alone, which the first of those includes; and the bounds on the size and age of stored files. */
 extern const struct cli_option tree_pattern_options[], tree_bound_options[];
 
+#define TREE_IGNORE_OPTION "no-ignore", 0, NULL, "Disregard all " IGNORE_SHARED_PATH " files."
+
 #define TREE_PATTERN_USAGE                                                                             \
     "Patterns follow gitignore: '*.o' matches at any depth, '/build' and 'src/*.o' start at the top\n" \
     "of the tree, 'cache/' matches only directories, and '**' matches any number of directories.\n"    \
     "The first --include or --exclude that matches a path decides. If a pattern has no effect but\n"   \
     "resembles a file that would be deleted or overwritten, the command changes nothing.\n"
+
+#define TREE_IGNORE_USAGE "Paths that a .shoalignore on either side names are neither copied nor deleted.\n"
+
+#define TREE_TRASH_USAGE                                                                                \
+    "If the download of a tree would destroy a local file that was edited or never stored, that file\n" \
+    "moves to $XDG_STATE_HOME/shoal/trash, and stays there for 30 days.\n"
 
 /* The state of folder_bucket.c, which lasts from one run to the next. */
 struct tree_bucket {
@@ -51,6 +59,8 @@ struct tree_options {
     uint32_t reported_losses; /* see volume_losses */
     struct metadata_policy policy;
     bool dry_run, verbose, quiet, json, one_file_system;
+    bool no_ignore, no_trash;
+    const char *trash; /* the directory that is to hold the trash, or NULL */
     bool warns_of_newer;
     bool decrypts;                 /* an encrypted bucket may be copied into a plain one */
     bool has_odd_names;            /* set by a run: a name has another local path, so later passes must be whole */

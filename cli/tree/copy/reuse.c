@@ -146,7 +146,7 @@ static void list_some(struct transfer *t, const char *directory, size_t count_ma
     scope_init(&scope, &(const struct tree_path){.path = directory}, 1);
     scan_tree(&(const struct scan_params){.root = side->root,
                                           .root_path = t->to,
-                                          .filter = &t->options->filter,
+                                          .filter = t->filter,
                                           .guard = &side->guard,
                                           .stored = &t->source,
                                           .one_file_system = t->options->one_file_system,
@@ -193,7 +193,7 @@ static void search(struct reuse_index *index, struct transfer *t, struct tree_en
             continue;
         }
         const bool is_known = found == &index->anywhere && entries_find(&index->nearby, file->path, false);
-        if (!is_known && plan_takes_file(&t->options->filter, file)) {
+        if (!is_known && plan_takes_file(t->filter, file)) {
             add_row(index, file, true);
         }
     }

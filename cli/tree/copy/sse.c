@@ -88,7 +88,7 @@ int sse_compare(struct transfer *t, int root, struct tree_entries *local, const 
         }
 
         struct tree_entry *entry = entries_find(local, other->path, false);
-        if (scan_compares_content(entry, other, &options->filter, &options->plan) && !pool_submit(&t->pool, entry)) {
+        if (scan_compares_content(entry, other, t->filter, &options->plan) && !pool_submit(&t->pool, entry)) {
             break;
         }
     }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +13,9 @@
 #include "cli/term/last_error.h"
 #include "node/base/name_escape.h"
 #include "cli/tree/copy/filter_review.h"
+#include "cli/tree/copy/ignore_files.h"
+#include "cli/tree/copy/kind.h"
+#include "cli/tree/plan/only_copy.h"
 #include "cli/tree/plan/past.h"
 #include "cli/tree/list/remote_index.h"
 #include "cli/tree/disk/secret_file.h"
@@ -43,6 +47,7 @@ void transfer_init(struct transfer *t, struct tree_options *options, const struc
                            .pass = pass,
                            .source_side = {.transfer = t, .tree = source, .shoal = source->shoal, .root = -1},
                            .target_side = {.transfer = t, .tree = target, .shoal = target->shoal, .root = -1},
+                           .filter = &options->filter,
                            .from = source->root,
                            .to = target->root,
                            .interrupt_fd = pass ? pass->interrupt_fd : -1};
@@ -66,6 +71,8 @@ static void release_side(struct tree_side *side, bool *has_warned) {
 void transfer_release(struct transfer *t) {
     release_side(&t->source_side, &t->options->health.has_warned_of_source);
     release_side(&t->target_side, &t->options->health.has_warned_of_target);
+    ignore_files_release(t);
+    free(t->trash);
     plan_free_actions(&t->plan);
     entries_release(&t->source);
     entries_release(&t->destination);
@@ -359,7 +366,7 @@ static void warn_of_newer(const struct transfer *t) {
 struct plan_input transfer_plan_input(struct transfer *t) {
     struct tree_options *options = t->options;
     struct tree_past *past = options->memory ? options->memory->past : NULL;
-    return (struct plan_input){&t->source, &t->destination, &options->filter, &options->plan, past, t->is_partial};
+    return (struct plan_input){&t->source, &t->destination, t->filter, &options->plan, past, t->is_partial};
 }
 
 bool transfer_plan(struct transfer *t) {
@@ -395,6 +402,12 @@ bool transfer_plan(struct transfer *t) {
                   options->command);
         t->failed++;
     }
+    if (t->target_side.tree->kind->review) {
+        t->gave_up = t->target_side.tree->kind->review(t);
+    }
+    if (t->gave_up != CLI_DONE) {
+        return false;
+    }
     if (!options->dry_run) {
         begin_progress(t);
         return true;
@@ -403,8 +416,14 @@ bool transfer_plan(struct transfer *t) {
     const bool shows_deletions = transfer_may_delete(t);
     for (size_t i = 0; i < t->plan.count; i++) {
         if (t->plan.actions[i].kind != ACTION_DELETE || shows_deletions) {
+            const struct tree_entry *victim = only_copy_victim(&t->plan.actions[i]);
+            t->trashed += victim && victim->plan.is_only_copy;
             transfer_done(t, &t->plan.actions[i]);
         }
+    }
+    if (t->trashed > 0) {
+        cli_log("%s: files of %s that were edited or never stored would move to the trash: %" PRIu64, options->command,
+                t->to, t->trashed);
     }
     return false;
 }
@@ -525,7 +544,13 @@ static void print_json_summary(const struct transfer *t) {
     json_set_gap(&writer, NULL);
     JSON_PUT(&writer, json_uint("failed", t->failed), json_uint("size", t->copied_bytes),
              json_uint("already_stored", t->already_stored), json_uint("unchanged", t->plan.unchanged),
-             json_uint("removed", t->removed), json_uint("skipped", t->skipped), json_uint("sent", t->sent));
+             json_uint("removed", t->removed), json_uint("skipped", t->skipped), json_uint("sent", t->sent),
+             json_uint("ignored", t->ignored));
+    if (options->plan.direction == PLAN_RESTORE) {
+        char escaped[3 * SHOWN_PATH_SIZE];
+        CHECK(name_escape(t->trash ? t->trash : "", escaped, sizeof(escaped))); /* JSON is UTF-8 */
+        JSON_PUT(&writer, json_uint("trashed", t->trashed), json_text("trash", t->trash ? escaped : NULL));
+    }
     if (options->plan.keeps_newer) {
         JSON_PUT(&writer, json_uint("newer", t->plan.kept_newer));
     }
@@ -557,6 +582,8 @@ static void print_summary(const struct transfer *t) {
     print_count(t->plan.kept_newer, "newer and kept");
     print_count(t->plan.kept_existing, "kept");
     print_count(t->removed, "removed");
+    print_count(t->trashed, "moved to the trash");
+    print_count(t->ignored, "ignored");
     print_count(t->skipped, "left out");
     print_count(t->failed, "failed");
     puts(t->gave_up != CLI_DONE ? "; the rest was not tried" : "");

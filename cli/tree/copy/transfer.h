@@ -33,6 +33,16 @@ struct transfer {
     struct tree_pass *pass; /* or NULL */
     struct tree_side source_side, target_side;
     const char *from, *to; /* their roots */
+    struct filter *filter; /* that of the options, or of `ignore` */
+    struct {
+        struct filter filter; /* It borrows the rules of the options, and has the ignore files as `next`. */
+        struct filter guards; /* It has those of a stored target, which only prevent deletions. */
+        size_t file_count;
+        int exit_code; /* of the first unusable file */
+    } ignore;
+    uint64_t ignored; /* files */
+    uint64_t trashed;
+    char *trash; /* owned; the directory that has those files, or NULL */
     struct tree_entries source, destination;
     struct tree_plan plan;
     struct progress progress;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/term/name_args.h"
+#include "cli/tree/copy/ignore_files.h"
 #include "cli/tree/copy/kind.h"
 #include "cli/tree/copy/omissions.h"
 #include "cli/tree/plan/past.h"
@@ -32,7 +33,7 @@ static int list_source(struct transfer *t, const struct tree_scope *scope) {
     if (must_exist && remote_index_is_empty(&t->source)) {
         return names_report_empty_folder(t->source_side.tree->swarm, t->from);
     }
-    return CLI_DONE;
+    return t->source_side.tree->swarm ? ignore_files_read(&t->source_side, scope, &t->source) : CLI_DONE;
 }
 
 static int list_target(struct transfer *t, const struct tree_scope *scope) {
@@ -110,7 +111,7 @@ static int find_other_file(struct transfer *t, struct tree_entry *directory) {
     const struct tree_entry *again = exit_code == CLI_DONE ? entries_find(&found, directory->path, true) : NULL;
     const bool is_same = again && again->device == directory->device && again->inode == directory->inode;
     for (size_t i = 0; is_same && i < found.count; i++) {
-        directory->hints.has_other_files |= plan_takes_file(&t->options->filter, found.all[i]);
+        directory->hints.has_other_files |= plan_takes_file(t->filter, found.all[i]);
     }
     entries_release(&found);
     scope_release(&scope);
@@ -170,6 +171,10 @@ static int examine(struct transfer *t, const struct tree_scope *scope) {
     if (t->is_partial) {
         TRY(find_other_files(t, scope));
     }
+    if (t->target_side.tree->swarm && may_delete(t)) {
+        TRY(ignore_files_read(&t->target_side, scope, &t->destination));
+    }
+    ignore_files_apply(t);
     mark_named_paths(t, scope);
     for (size_t i = 0; t->pass && t->pass->listed && i < t->source.count; i++) {
         t->pass->listed(t->pass->ctx, t, t->source.all[i]);
@@ -256,7 +261,8 @@ static void finish_pass(struct transfer *t, int exit_code) {
                                            .unchanged = t->plan.unchanged,
                                            .removed = t->removed,
                                            .skipped = t->skipped + t->plan.kept_newer,
-                                           .failed = t->failed};
+                                           .failed = t->failed,
+                                           .ignored = t->ignored};
     for (size_t i = 0; t->pass->copied && i < t->source.count; i++) {
         if (t->source.all[i]->run.is_transferred) {
             t->pass->copied(t->pass->ctx, t->source.all[i]);
@@ -279,6 +285,7 @@ int tree_sync(struct tree_options *options, const struct tree *source, const str
     CHECK((target->kind == &tree_directory_kind) == (options->plan.direction == PLAN_RESTORE));
     transfer_init(t, options, source, target, pass);
     scope_init(&scope, pass ? pass->paths : NULL, pass ? pass->path_count : 0);
+    ignore_files_begin(t, &scope);
 
     const int exit_code = run(t, &scope);
     if (options->receipt) {

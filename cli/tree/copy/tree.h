@@ -28,7 +28,7 @@ struct tree tree_of_directory(const char *path);
 struct tree tree_of_folder(struct cli_args *swarm, const char *folder);
 
 struct tree_counts {
-    uint64_t copied, bytes, sent, unchanged, removed, skipped, failed;
+    uint64_t copied, bytes, sent, unchanged, removed, skipped, failed, ignored;
 };
 
 /* One run of a caller that runs many. It prints errors, but no summary, and it leaves signals to the caller. */

@@ -134,6 +134,10 @@ int scan_names(int directory, struct tree_entries *out) {
     return error;
 }
 
+bool scan_is_real_name(const char *name) {
+    return name[0] != '\0' && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+}
+
 /* Looks up the paths of the scope in a directory. Those below it directly follow its own. The directory is read only if
  * a lookup could find another spelling. */
 static void add_marked(const struct scan_params *params, const struct tree_entries *paths, struct tree_entries *entries,
@@ -175,6 +179,11 @@ static void read_directory(const struct scan_params *params, const struct tree_s
     if (params->guard &&
         node_guard_matches(params->guard, fd, &(const struct stat){.st_dev = entry->device, .st_ino = entry->inode})) {
         entry->state = ENTRY_NODE;
+    }
+
+    const int error = params->enters && entry->state == ENTRY_PRESENT ? params->enters(params->ctx, entry, fd) : 0;
+    if (error != 0) {
+        mark_unreadable(entry, error);
     }
 
     const bool is_partial = scope_is_partial(scope, entry->path);

@@ -23,6 +23,8 @@ struct scan_params {
     bool omits_bases;       /* those of syncs, which change with every run */
     bool one_file_system;
     bool (*omits)(void *ctx, struct tree_entry *file); /* drops a file as soon as it is described; or NULL */
+    /* Receives each directory before its entries, and may extend the filter. Returns 0 or an errno. May be NULL. */
+    int (*enters)(void *ctx, const struct tree_entry *directory, int fd);
     void *ctx;
     size_t count_max; /* the listing ends early with this many entries, unless it is 0 */
     int interrupt_fd;
@@ -33,6 +35,7 @@ void scan_tree(const struct scan_params *params, const struct tree_scope *scope,
 /* Fills an empty listing with a file for each name in a directory, and finishes it. -1 is an empty directory. Returns 0
  * or an errno. */
 int scan_names(int directory, struct tree_entries *out);
+bool scan_is_real_name(const char *name); /* That listing also has "", "." and "..". */
 /* Gives the state ENTRY_SECRET to the files that secret_file.h recognizes. */
 void scan_secrets(const struct scan_params *params, struct tree_entries *local);
 bool scan_digest(int root, const struct tree_entry *entry, struct digest *out); /* false: it cannot be read */

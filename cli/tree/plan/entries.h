@@ -79,18 +79,19 @@ struct tree_entry {
         bool is_only_parent; /* a directory of a backup above the selected files */
     } listed;
 
-    /* Set for the planner, once both trees are listed. Only the first three hints concern the destination. */
+    /* Set for the planner, once both trees are listed. Only the first four hints concern the destination. */
     uint64_t content;                /* a part of the digest of a file that may have moved, or 0 */
     const struct tree_entry *origin; /* its stored copy from before a rename; see origins.h */
     struct {
         bool is_unlisted;     /* the rights of this client hide its name, so the source may have it */
+        bool is_kept;         /* for the sake of the destination's ignore rules; see ignored.h */
         bool may_be_origin;   /* its record is needed */
         bool may_have_moved;  /* its `content` is needed */
         bool has_other_files; /* the filter takes a file below it, which the listing may not show */
         bool is_equal;        /* the folder that is the destination has an equal copy */
         bool is_marked;       /* a pass has named it, or its spelling changes: an equal size and time prove nothing */
         bool is_new;          /* an earlier pass has just created its copy, so a file may have moved here */
-        bool is_deferred;     /* it is being written, so this run keeps its copy */
+        bool is_deferred;     /* this run keeps its copy, as while it is being written */
         bool is_needless;     /* the rest of a two-way pass does not use it */
         bool is_unchanged;    /* a stored file that also stands for its local copy, which a two-way pass has omitted */
         bool has_lost_mode;   /* neither side knows its mode, so only its owner gets access */
@@ -105,6 +106,7 @@ struct tree_entry {
     struct {
         bool taken;        /* by the filter */
         bool is_protected; /* destination: it or something below it must stay */
+        bool is_only_copy; /* local destination: it must go to the trash; see only_copy.h */
         bool has_files;    /* it is a file, or one is below it */
         bool lacks_disk;   /* source: a mount point without its disk, or a directory in one */
         bool blocked;      /* source: it cannot be transferred, which an action may also find */

@@ -232,7 +232,13 @@ int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, con
     return 0;
 }
 
+void filter_set_directory(struct filter *f, const char *path) {
+    char normal[PATH_MAX];
+    CHECK(asprintf(&f->directory, "%s%s", normalize(path, normal), path[0] != '\0' ? "/" : "") >= 0);
+}
+
 void filter_release(struct filter *f) {
+    free(f->directory);
     for (size_t i = 0; i < f->count; i++) {
         release_rule(&f->rules[i]);
     }
@@ -386,6 +392,16 @@ static bool option_excludes(const struct filter *f, size_t first, const char *pa
     return rule->kind == FILTER_EXCLUDE && match(rule, path, strlen(path), is_directory).applies;
 }
 
+static bool next_excludes(const struct filter *f, const char *path, bool is_directory) {
+    for (f = f->next; f; f = f->next) {
+        const size_t size = strlen(f->directory);
+        if (f->count > 0 && strncmp(path, f->directory, size) == 0 && file_excludes(f, 0, path + size, is_directory)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_include_option(const struct filter_rule *rule) {
     return rule->kind == FILTER_INCLUDE && !rule->file;
 }
@@ -407,13 +423,17 @@ static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
             return true;
         }
     }
-    return false;
+    const bool is_ignored = next_excludes(f, path, is_directory);
+    if (is_ignored && include) {
+        include->had_effect = true;
+    }
+    return is_ignored && !include;
 }
 
 enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_directory) {
     bool has_only = false, selected = false;
     char normal[PATH_MAX];
-    if (path[0] == '\0' || f->count == 0) {
+    if (path[0] == '\0' || (f->count == 0 && !f->next)) {
         return FILTER_TAKEN;
     }
     path = normalize(path, normal);
@@ -433,7 +453,7 @@ enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_dir
 }
 
 bool filter_is_empty(const struct filter *f) {
-    return f->count == 0 && !f->has_bounds;
+    return f->count == 0 && !f->has_bounds && !f->next;
 }
 
 static bool is_within(struct filter_range range, uint64_t value) {
@@ -468,6 +488,9 @@ bool filter_descends(const struct filter *f, const char *path) {
         if (!included && option_excludes(f, i, path, true)) {
             return false;
         }
+    }
+    if (!included && next_excludes(f, path, true)) {
+        return false;
     }
     return !has_only || selected;
 }

@@ -48,11 +48,16 @@ struct filter {
     bool has_bounds;       /* it takes only files, and only those within both ranges */
     struct filter_range size_bytes, age_ms;
     uint64_t now_ms; /* since 1970 */
+    /* Borrowed filters that decide after the rules. Each has the lines of one file, which apply below its `directory`.
+     */
+    struct filter *next;
+    char *directory; /* owned; "", or with a final slash */
 };
 
 /* Adds a rule to a filter that started as all zeros. ERR_INVALID: the pattern can match no path. ERR_TOO_LARGE,
  * ERR_NOMEM. */
 int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, const char *file);
+void filter_set_directory(struct filter *f, const char *path);
 void filter_release(struct filter *f);
 /* Returns the filter without its second readings. It borrows from `f`, so the caller frees only its `rules`. */
 struct filter filter_without_windows(const struct filter *f);

@@ -23,7 +23,7 @@ static int compare_keys(const void *left, const void *right) {
 }
 
 void key_set_sort(struct key_set *set) {
-    if (!set->is_sorted) {
+    if (!set->is_sorted && set->count > 0) {
         qsort(set->keys, set->count, sizeof(*set->keys), compare_keys);
         set->is_sorted = true;
     }

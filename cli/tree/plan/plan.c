@@ -200,6 +200,7 @@ static void protect(struct planner *p) {
         if (!p->options->delete_extra || !is_extra || is_hidden_in_source(p, entry)) {
             entry->plan.is_protected = true;
         }
+        entry->plan.is_protected |= entry->hints.is_kept;
         /* A directory must stay while anything in it stays. A flat folder is only a name, so it can go. */
         if (entry->plan.is_protected && entry->parent && (is_restore(p) || p->options->stages)) {
             entry->parent->plan.is_protected = true;

@@ -4,12 +4,14 @@
 #include <string.h>
 
 #include "cli/tree/plan/past.h"
+#include "crypto/minmax.h"
 #include "node/base/time_units.h"
 
 #define DEVICE_SHIFT 32 /* Inode numbers rarely reach these bits of a key. */
 #define SECTOR_SIZE 512
 #define IMAGE_SIZE_MIN (256 * 1024)            /* VeraCrypt's smallest container is a little larger. */
 #define SNAPSHOT_PAUSE_NS (60 * NS_PER_SECOND) /* No snapshot takes this long from one file to the next. */
+#define TICK_MAX_NS (20 * NS_PER_MS)           /* of the clock from which a file system takes its times */
 
 struct stamp_pair {
     struct file_stamp source, copy; /* all zeros if one is unknown */
@@ -202,6 +204,24 @@ bool stamps_show_restore(const struct plan_input *in, const struct tree_plan *pl
         }
     }
     return recreated > plan->selected / 2;
+}
+
+static bool has_row_of(const struct tree_past *past, enum base_kind kind, const struct tree_entry *copy) {
+    const struct file_stamp stamp = entry_stamp(copy);
+    struct stamp_pair row;
+    if (!base_get(&past->base, kind, base_path_key(copy->path), &row, sizeof(row)) || row.is_kept) {
+        return false;
+    }
+    return is_known(row.copy) && memcmp(&row.copy, &stamp, sizeof(stamp)) == 0;
+}
+
+/* An edit within the tick of a download keeps the ctime, but it moves the mtime there. */
+bool stamps_show_unedited(const struct tree_past *past, const struct tree_entry *copy) {
+    const uint64_t mtime_ns = copy->metadata.mtime_ns;
+    if (MAX(mtime_ns, copy->ctime_ns) - MIN(mtime_ns, copy->ctime_ns) < TICK_MAX_NS) {
+        return false;
+    }
+    return has_row_of(past, BASE_STAMPS, copy) || has_row_of(past, BASE_MIRROR_STAMPS, copy);
 }
 
 static bool watches_writers(const struct plan_input *in) {
