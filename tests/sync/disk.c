@@ -288,7 +288,9 @@ static void save(const struct model_file *file, bool in_place) {
         n = attach(p.directory, p.name, new_inode(p.directory, S_IFREG));
     }
     buf_clear(&n->bytes);
-    if (file->size > 0) {
+    if (file->text) {
+        buf_append(&n->bytes, file->text, file->size);
+    } else if (file->size > 0) {
         model_fill(file->content, buf_extend(&n->bytes, file->size), file->size);
     }
     if (file->is_durable || !disk->shape.delays_names) {
@@ -445,6 +447,25 @@ static size_t count_below(const struct inode *n, uint64_t content) {
 size_t disk_count_trashed(uint64_t content) {
     const struct inode *trash = find(".shoal-sync/trash");
     return trash ? count_below(trash, content) : 0;
+}
+
+static bool has_private_copy(const struct inode *n, uint64_t content, bool is_private) {
+    if (S_ISREG(n->mode)) {
+        return is_private && is_durable(n) && model_content(n->bytes.bytes, n->bytes.size) == content;
+    }
+    for (const struct inode *below = n->first; below; below = below->next) {
+        if (has_private_copy(below, content, is_private || !(n->mode & (S_IRWXG | S_IRWXO)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool disk_has_in_trash(uint64_t content) {
+    const struct inode *trash = walk(disk->nodes, MODEL_STATE "/shoal/trash", false).node;
+    const struct inode *fallback = walk(disk->nodes, "/var/tmp", false).node;
+    return (trash && has_private_copy(trash, content, false)) ||
+           (fallback && has_private_copy(fallback, content, false));
 }
 
 bool disk_corrupt(const char *directory) {

@@ -452,7 +452,11 @@ static void save(const struct model_file *file, bool in_place) {
     CHECK(metadata_encode(&metadata, &(const struct shoal_attributes){0}, &space, &attributes) == 0);
     struct object o = object_of(name_of(file->path, name), &attributes, file->size);
     buf_release(&space);
-    model_fill(file->content, o.bytes, o.size);
+    if (file->text) {
+        memcpy(o.bytes, file->text, o.size);
+    } else {
+        model_fill(file->content, o.bytes, o.size);
+    }
     clear_way(name);
     (void)store(o);
 }

@@ -45,6 +45,7 @@ struct model_file {
     uint32_t group;
     bool has_acl;
     struct model_group_entries acl;
+    const char *text; /* for a save: `size` bytes in place of a content; or NULL */
 };
 
 struct model_listing {
@@ -139,6 +140,8 @@ bool disk_is_hidden(const char *path);
 /* Whether a file has this content, or is missing. */
 bool disk_has_bytes(int directory, const char *name, const uint8_t *bytes, size_t size);
 size_t disk_count_trashed(uint64_t content); /* 0 stands for any */
+/* Whether the trash of a one-way sync has a durable copy that only its owner can reach. */
+bool disk_has_in_trash(uint64_t content);
 
 /* ---- folder.c ---- */
 

@@ -6,10 +6,13 @@
 
 #include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "crypto/minmax.h"
 
 #define CONTENTS_MAX 4096
 #define LOSS_MIN 4
 #define COPIED (1u << 16) /* beside the permissions of a content: the engine has copied it */
+#define NEVER_STORED (1u << 17)
+#define HIDDEN (1u << 18) /* only the base can reveal that */
 
 struct path_facts {
     char path[MODEL_PATH_SIZE];
@@ -38,6 +41,11 @@ static struct oracle {
     const char *away;
     bool has_plan, has_acted, has_edits, was_disturbed, had_file, needs_bookmark, has_bookmark, saw_no_root;
     bool lacks_bookmark; /* in this run */
+    bool has_bad_rules;
+    /* Since the trees were last equal, only the source's users have acted, and the base was kept. */
+    bool is_calm;
+    bool may_hold_all; /* A corrupt base does, until a run has seen files in the target, which may be unmounted. */
+    size_t most_files, fewest_files; /* of the source, in that time */
     uint64_t losses;
     uint64_t target_changes; /* by users, since the last whole plan; a partial one cannot count them */
 } o;
@@ -70,7 +78,7 @@ static bool is_temporary(const char *path) {
 }
 
 static bool is_excluded(const char *path) {
-    return setup->excludes && strstr(path, ".o") != NULL;
+    return setup->excludes && (strstr(path, ".o") != NULL || strcmp(path, RULES_PATH) == 0);
 }
 
 static bool is_clutter(const char *path) {
@@ -100,6 +108,14 @@ void oracle_reset(const struct sync_setup *new_setup) {
 
 /* ---- events ------------------------------------------------------------------------------------------------------ */
 
+static size_t count_files(const struct model_listing *listing) {
+    size_t count = 0;
+    for (size_t i = 0; i < listing->count; i++) {
+        count += !is_clutter(listing->files[i].path) && !is_excluded(listing->files[i].path);
+    }
+    return count;
+}
+
 static void note_source(void) {
     struct model_listing source;
     setup->source->list(&source);
@@ -121,6 +137,7 @@ void oracle_user_changed(const struct model_side *side, const char *path) {
     o.was_disturbed = o.has_edits = true;
     p->is_rewritten |= side == setup->source;
     if (side == setup->target) {
+        o.is_calm = false;
         o.target_changes++;
         p->is_touched = p->is_overwritten = true;
         p->is_fresh = o.has_plan;
@@ -146,6 +163,15 @@ bool oracle_expect_hidden_edit(const struct model_side *side, const char *path) 
     return true;
 }
 
+void oracle_user_edits_target(uint64_t content, bool is_hidden) {
+    o.granted[content] |= is_hidden ? HIDDEN : NEVER_STORED;
+}
+
+void oracle_rules_spoiled(bool are_spoiled) {
+    o.has_bad_rules = are_spoiled;
+    oracle_counts.refusals += are_spoiled;
+}
+
 void oracle_call_failed(void) {
     o.was_disturbed = true;
 }
@@ -157,12 +183,17 @@ void oracle_base_harmed(bool is_gone) {
         p->is_held &= !is_gone;
         p->last_copy = o.needs_bookmark ? 0 : p->last_copy;
     }
-    o.has_bookmark = false;
+    for (size_t content = 0; content < CONTENTS_MAX; content++) {
+        o.granted[content] &= ~HIDDEN;
+    }
+    o.has_bookmark = o.is_calm = false;
+    o.may_hold_all |= !is_gone;
     o.saw_no_root &= !is_gone;
 }
 
 void oracle_disk_away(const char *prefix) {
     o.away = prefix;
+    o.is_calm = false;
     note_source();
 }
 
@@ -171,6 +202,7 @@ void oracle_rolled_back(uint64_t last_content, bool is_recorded) {
     setup->source->list(&source);
     setup->target->list(&target);
     o.needs_bookmark = !is_recorded;
+    o.is_calm = false;
     for (struct path_facts *p = o.paths; p < o.paths + o.path_count; p++) {
         p->is_known = p->has_hidden_edit = p->has_hidden_target_edit = false;
         p->last_copy = 0;
@@ -207,6 +239,8 @@ void oracle_begin_run(void) {
     }
     o.has_plan = o.has_acted = o.has_edits = o.was_disturbed = o.had_file = o.lacks_bookmark = false;
     o.losses = 0;
+    o.most_files = MAX(o.most_files, count_files(&o.source));
+    o.fewest_files = MIN(o.fewest_files, count_files(&o.source));
     oracle_counts.runs++;
     note_source();
 }
@@ -216,10 +250,20 @@ static bool is_lost(const struct model_file *copy) {
            !is_excluded(copy->path) && !is_temporary(copy->path) && !has_unclear_name(copy->path);
 }
 
-/* A plan that finds most files lost must hold them, and so must the first after the source's root was missing. */
+/* The source had the files of `known` at the last plan. The target's other files may stem from any earlier source. */
+static bool has_shrunk(size_t known, size_t lost) {
+    const size_t offered = count_files(&o.source);
+    if (offered == 0) {
+        return false; /* Such a run deletes nothing, and the next one decides. */
+    }
+    return lost > 0 && ((o.saw_no_root && offered < known) || (2 * offered <= known && known - offered >= LOSS_MIN));
+}
+
+/* A plan that finds most files lost must hold them, and so must the first after the source's root was missing. By
+ * default, that needs a smaller source. */
 void oracle_planned(bool is_partial) {
     struct model_listing target;
-    size_t lost = 0, files = 0;
+    size_t lost = 0, files = 0, known = 0;
     setup->target->list(&target);
     o.has_plan = true;
     for (size_t i = 0; i < target.count; i++) {
@@ -228,20 +272,42 @@ void oracle_planned(bool is_partial) {
         struct path_facts *p = facts_of(path);
         lost += is_lost(&target.files[i]) && p->was_planned && !p->was_missing && !may_be_covered && !is_clutter(path);
         files += !is_clutter(path);
+        known += p->was_planned && !p->was_missing && !may_be_covered && !is_clutter(path) && !is_excluded(path) &&
+                 !has_unclear_name(path);
         p->was_missing |= !p->was_present;
     }
     o.target_changes = is_partial ? o.target_changes : 0;
-    const bool is_due = o.saw_no_root || (lost >= LOSS_MIN && 2 * lost > files + o.target_changes);
-    for (size_t i = 0; setup->holds && is_due && !o.was_disturbed && i < target.count; i++) {
+    const bool is_strictly_due = o.saw_no_root || (lost >= LOSS_MIN && 2 * lost > files + o.target_changes);
+    const bool is_due = setup->holds ? is_strictly_due : setup->holds_by_default && has_shrunk(known, lost);
+    for (size_t i = 0; is_due && !o.was_disturbed && i < target.count; i++) {
         if (is_lost(&target.files[i])) {
             facts_of(target.files[i].path)->is_held_for_now = true;
             oracle_counts.holds++;
+            oracle_counts.default_holds += !setup->holds;
         }
     }
     for (struct path_facts *p = o.paths; p < o.paths + o.path_count; p++) {
         p->was_planned = p->was_present;
     }
     o.saw_no_root = false;
+}
+
+/* New names do not matter, even if runs were killed between their copies and their deletions. */
+void oracle_plan_holds(uint64_t files) {
+    o.is_calm &= !o.was_disturbed && !disk_refuses_state;
+    o.is_calm &= !setup->disk.has_mount; /* One without files counts as a lost disk. */
+    o.is_calm &= !setup->disk.is_exfat;  /* It has fewer names than the folder. */
+    if (!setup->holds_by_default || !o.is_calm || 2 * o.fewest_files <= o.most_files) {
+        return;
+    }
+    if (files > 0) {
+        model_fail("deletions are held back, although the source has not shrunk by half");
+    }
+    size_t gone = 0;
+    for (const struct path_facts *p = o.paths; p < o.paths + o.path_count; p++) {
+        gone += !p->is_known && p->was_ever_known && !p->was_present;
+    }
+    oracle_counts.deployments += gone >= LOSS_MIN && 2 * gone > o.most_files;
 }
 
 bool oracle_has_acted(void) {
@@ -253,13 +319,19 @@ void oracle_end_run(bool is_whole) {
     for (struct path_facts *p = o.paths; p < o.paths + o.path_count; p++) {
         p->is_held |= p->is_held_for_now && has_saved;
     }
-    o.saw_no_root |= setup->holds && is_whole && has_saved && o.away && o.away[0] == '\0';
+    o.saw_no_root |= (setup->holds || setup->holds_by_default) && is_whole && has_saved && o.away && o.away[0] == '\0';
     o.has_plan = false;
 }
 
 static void check_side(const struct model_side *side, const char *path) {
     if (side != setup->target) {
         model_fail("the engine changes %s in its source", path);
+    }
+    if (o.has_bad_rules && !is_temporary(path)) {
+        model_fail("the engine changes %s, although it cannot use the rules", path);
+    }
+    if (is_excluded(path)) {
+        model_fail("the engine changes the excluded %s", path);
     }
     o.has_acted |= !is_temporary(path);
 }
@@ -358,6 +430,16 @@ static void check_deletion(const struct model_file *old) {
     }
 }
 
+static void check_trash(const struct model_file *old) {
+    if (setup->target != &disk_side || !(o.granted[old->content] & (NEVER_STORED | HIDDEN))) {
+        return;
+    }
+    if (!disk_has_in_trash(old->content)) {
+        model_fail("%s was never stored, and is not in the trash", old->path);
+    }
+    oracle_counts.trashed++;
+}
+
 void oracle_exchange(const struct model_file *old, const struct model_file *replacement) {
     model_fail("a one-way sync exchanges %s", old->path);
 }
@@ -372,6 +454,7 @@ void oracle_destroy(const struct model_side *side, const struct model_file *old,
     if (p->last_copy == old->content && old->content != 0 && (!replacement || replacement->content != old->content)) {
         model_fail("the last copy of %s is destroyed after a rollback", old->path);
     }
+    check_trash(old);
     if (replacement) {
         check_replacement(old, replacement);
     } else {
@@ -421,5 +504,8 @@ void oracle_check_converged(void) {
     for (struct path_facts *p = o.paths; p < o.paths + o.path_count; p++) {
         p->was_missing &= disk_refuses_state || !p->was_present;
     }
+    o.is_calm = setup->holds_by_default && !o.may_hold_all;
+    o.may_hold_all &= count_files(&target) == 0;
+    o.most_files = o.fewest_files = count_files(&source);
     oracle_counts.convergences++;
 }

@@ -12,6 +12,7 @@
 #include "cli/sync/base_file.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "crypto/minmax.h"
 #include "node/base/time_units.h"
 #include "tests/sync/one_way/oracle.h"
 
@@ -21,6 +22,7 @@
 #define TIME_UNIT_NS (10 * NS_PER_MS) /* Users set times that each disk can hold. */
 #define PASS_NS (300 * NS_PER_MS)
 #define SETTLING_PASSES 6
+#define BUILD_FILES_MAX 10
 
 static const char *const paths[] = {"a",   "A",   "b",   "c",   "f",   "g",         "x.o",         "d",     "d/a",
                                     "d/b", "d/c", "d/f", "e/b", "e/c", ".DS_Store", "e/.DS_Store", "d/g/b", "d/g"};
@@ -35,7 +37,7 @@ static struct world {
     const char *away;
     char marks[MODEL_FILES_MAX][MODEL_PATH_SIZE]; /* the source's changes that its mirror has yet to get */
     size_t mark_count;
-    int rounds_left;
+    int rounds_left, builds;
 } w;
 
 /* ---- users ------------------------------------------------------------------------------------------------------- */
@@ -74,6 +76,12 @@ static const char *draw_path(const struct model_side *side) {
     return path;
 }
 
+/* No stamp can reveal such an edit if it happens before the run has taken that stamp. */
+static bool looks_unedited(const struct model_listing *before, const struct model_file *file) {
+    const struct model_file *old = listing_find(before, file->path);
+    return old && old->size == file->size && old->mtime_ns == file->mtime_ns;
+}
+
 static void save(const struct model_side *side, struct model_file file) {
     struct model_listing before;
     side->list(&before);
@@ -81,6 +89,9 @@ static void save(const struct model_side *side, struct model_file file) {
     model_log("a user saves %s as %" PRIu64 " in the %s", file.path, file.content,
               side == &disk_side ? "disk" : "folder");
     oracle_user_grants(file.content, file.mode);
+    if (side == w.setup.target && !looks_unedited(&before, &file)) {
+        oracle_user_edits_target(file.content, false);
+    }
     side->save(&file, one_in(2));
     note_changes(side, &before, file.path);
 }
@@ -109,6 +120,9 @@ static void edit_unseen(const struct model_side *side, struct model_file file) {
         model_log("a user edits %s as %" PRIu64 " in the %s, and keeps its size and time", file.path, file.content,
                   side == &disk_side ? "disk" : "folder");
         oracle_user_grants(file.content, file.mode);
+        if (side == w.setup.target) {
+            oracle_user_edits_target(file.content, true);
+        }
         side->save(&file, true);
         mark(side, file.path);
     } else if (w.is_running && side == w.setup.target) {
@@ -154,10 +168,36 @@ static void lose_files(uint64_t kept_odds) {
     struct model_listing files;
     w.setup.source->list(&files);
     for (size_t i = 0; i < files.count; i++) {
-        if (!strstr(files.files[i].path, ".DS_Store") && (kept_odds == 0 || !one_in(kept_odds))) {
+        if (files.files[i].content != 0 && !strstr(files.files[i].path, ".DS_Store") &&
+            (kept_odds == 0 || !one_in(kept_odds))) {
             remove_file(w.setup.source, &files, files.files[i].path);
         }
     }
+}
+
+/* A build gives all files new names. */
+static void deploy(void) {
+    struct model_listing files;
+    char path[MODEL_PATH_SIZE];
+    w.setup.source->list(&files);
+    lose_files(0);
+    w.builds++;
+    for (size_t i = 0; i < MIN(files.count, BUILD_FILES_MAX); i++) {
+        (void)snprintf(path, sizeof(path), "v%d-%zu", w.builds, i);
+        save_new(w.setup.source, path);
+    }
+}
+
+static void write_rules(bool are_spoiled) {
+    char text[64];
+    (void)snprintf(text, sizeof(text), "%s*.o\n%s", w.setup.lists_rules ? "" : RULES_PATH "\n",
+                   are_spoiled ? "../x\n" : "");
+    model_log("a user saves %s rules", are_spoiled ? "spoiled" : "valid");
+    w.setup.rules->save(
+        &(const struct model_file){
+            .path = RULES_PATH, .text = text, .size = strlen(text), .mode = 0644, .mtime_ns = model_now_ns},
+        false);
+    oracle_rules_spoiled(are_spoiled);
 }
 
 /* ---- faults ------------------------------------------------------------------------------------------------------ */
@@ -293,6 +333,8 @@ static void prepare_round(void) {
         upset_swarm();
     } else if (one_in(8)) {
         lose_files(one_in(3) ? 0 : 4);
+    } else if (!w.away && one_in(w.setup.holds_by_default ? 4 : 16)) {
+        deploy();
     }
     if (!stores && !w.setup.disk.is_exfat && one_in(6)) {
         restrict_access();
@@ -327,6 +369,7 @@ extern __typeof__(plan_make) real_plan_make __asm__("__real_plan_make");
 REPLACE(void, plan_make, const struct plan_input *in, struct tree_plan *out) {
     oracle_planned(in->is_partial);
     real_plan_make(in, out);
+    oracle_plan_holds(out->held - out->held_for_loss);
     if (w.event_odds != 0 && one_in(4)) {
         race_with_plan();
     }
@@ -410,11 +453,11 @@ static int run_sync(bool accepts_swarm) {
                  {s->is_mirror, (char[]){"--watch"}},
                  {s->deletes, (char[]){"--delete"}},
                  {s->deletes && s->holds, (char[]){"--hold"}},
-                 {s->deletes && !s->holds && s->is_mirror, (char[]){"--no-hold"}},
+                 {s->deletes && !s->holds && !s->holds_by_default && !s->allows_empty, (char[]){"--no-hold"}},
                  {s->allows_empty, (char[]){"--allow-empty"}},
                  {s->max_delete != ORACLE_NO_LIMIT, limit},
                  {s->updates, (char[]){"--update"}},
-                 {s->excludes, (char[]){"--exclude=*.o"}},
+                 {s->excludes && !s->rules, (char[]){"--exclude=*.o"}},
                  {accepts_swarm, id},
                  {true, (char[]){MODEL_ROOT}},
                  {true, (char[]){MODEL_FOLDER}}};
@@ -447,9 +490,14 @@ static void draw_setup(struct sync_setup *s) {
     s->disk.user = one_in(2) ? 0 : MODEL_USER;
     s->is_mirror = one_in(3);
     s->deletes = !one_in(5);
-    s->holds = s->deletes && !one_in(3);
+    s->holds_by_default = s->deletes && !s->is_mirror && one_in(2);
+    s->holds = s->deletes && !s->holds_by_default && !one_in(3);
     s->updates = one_in(3);
-    s->excludes = one_in(3);
+    s->excludes = one_in(2);
+    if (s->excludes && !one_in(3)) {
+        s->rules = stores || one_in(2) ? &disk_side : &folder_side;
+        s->lists_rules = s->rules == s->target && one_in(2);
+    }
     s->max_delete = s->deletes && one_in(4) ? model_draw(3) : ORACLE_NO_LIMIT;
     model_log("%s disk, user %" PRIu32, s->disk.is_exfat ? "an exFAT" : "a native", s->disk.user);
 }
@@ -457,11 +505,22 @@ static void draw_setup(struct sync_setup *s) {
 /* The remedy that a hold prints. */
 static void delete_held_files(void) {
     const struct sync_setup usual = w.setup;
-    w.setup.is_mirror = w.setup.holds = false;
+    w.setup.is_mirror = w.setup.holds = w.setup.holds_by_default = false;
     w.setup.allows_empty = true;
     if (run_sync(false) == CLI_DONE) {
         note_success();
     }
+    w.setup = usual;
+}
+
+static void run_with_spoiled_rules(void) {
+    const struct sync_setup usual = w.setup;
+    w.setup.is_mirror = false;
+    write_rules(true);
+    if (run_sync(false) == CLI_DONE) {
+        model_fail("a run succeeds, although it cannot use the rules");
+    }
+    write_rules(false);
     w.setup = usual;
 }
 
@@ -476,12 +535,18 @@ static void run_seed(uint64_t seed) {
     for (uint64_t i = 4 + model_draw(20); i > 0; i--) {
         save_new(w.setup.source, draw_path(w.setup.source));
     }
+    if (w.setup.rules) {
+        write_rules(false);
+    }
     while (w.rounds_left-- > 0) {
         disk_refuses_state = false;
         if (one_in(10)) {
             harm_base();
         }
         prepare_round();
+        if (w.setup.rules && !w.away && one_in(10)) {
+            run_with_spoiled_rules();
+        }
         if (w.setup.deletes && !w.away && one_in(8)) {
             delete_held_files();
             continue;
@@ -506,6 +571,11 @@ int main(int argc, char **argv) {
                   "%" PRIu64 " seeds: %" PRIu64 " runs, %" PRIu64 " deletions, %" PRIu64 " moves, %" PRIu64
                   " held files, %" PRIu64 " last copies, %" PRIu64 " hidden edits, %" PRIu64 " convergences\n",
                   count, c->runs, c->deletions, c->moves, c->holds, c->last_copies, c->hidden_edits, c->convergences);
-    const bool has_reached_all = c->moves && c->holds && c->last_copies && c->hidden_edits && c->convergences;
+    (void)dprintf(report_fd,
+                  "%" PRIu64 " files held by default, %" PRIu64 " deployments, %" PRIu64 " files in the trash, %" PRIu64
+                  " spoiled rules\n",
+                  c->default_holds, c->deployments, c->trashed, c->refusals);
+    const bool has_reached_all = c->moves && c->holds && c->last_copies && c->hidden_edits && c->convergences &&
+                                 c->default_holds && c->deployments && c->trashed && c->refusals;
     return count < DEFAULT_SEEDS || has_reached_all ? 0 : 1;
 }

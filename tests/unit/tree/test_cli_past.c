@@ -10,6 +10,7 @@
 
 #include "cli/bucket/losses.h"
 #include "cli/sync/base_file.h"
+#include "cli/tree/plan/only_copy.h"
 #include "cli/tree/plan/past.h"
 #include "node/base/time_units.h"
 #include "node/system/system.h"
@@ -99,6 +100,80 @@ TEST(a_loss_in_parts_is_held_once_it_has_taken_most_files) {
     assert_string_equal(run(&c, "abcdefghijkl", "abcdefghijklmn"), "");
     assert_string_equal(run(&c, "abcdefgh", "abcdefghijklmn"), "");
     end(&c);
+}
+
+static const char *run_once(struct sync_case *c, const char *source, const char *target) {
+    end(c);
+    begin(c, PLAN_STORE, true);
+    c->past.is_mirror = false;
+    return run(c, source, target);
+}
+
+TEST(a_single_run_holds_only_if_its_source_has_shrunk_by_half) {
+    struct sync_case c = {0};
+    assert_string_equal(run_once(&c, "abcde", "abcdefghi"), "fghi");
+    assert_string_equal(run_once(&c, "abcd", "abcdefgh"), "");
+    assert_string_equal(run_once(&c, "vwxyz", "abcdefgh"), "abcdefgh");
+    assert_string_equal(run_once(&c, "wxyz", "abcdefgh"), "");
+    assert_string_equal(run_once(&c, "abcd0123456789", "abcdefgh"), "");
+    assert_string_equal(run_once(&c, "a", "abcd"), "bcd");
+    assert_string_equal(run_once(&c, "z", "ab"), "");
+    end(&c);
+}
+
+TEST(a_source_that_was_missing_is_held_if_it_returns_smaller) {
+    struct sync_case c = {0};
+    (void)run_once(&c, "abcdef", "abcdef");
+    hold_everything(&c.past);
+    assert_string_equal(run(&c, "uvwxyz", "abcdef"), "abcdef");
+    assert_string_equal(run(&c, "", "uvwxyz"), "");
+    assert_string_equal(run(&c, "uvwxy", "uvwxyz"), "");
+    end(&c);
+}
+
+TEST(a_partial_pass_that_could_halve_the_tree_needs_the_whole_tree) {
+    struct sync_case c;
+    begin(&c, PLAN_STORE, true);
+    (void)run(&c, "abcdefgh", "abcdefgh");
+    prepare(&c, "", "abcd");
+    assert_true(hold_needs_whole(&c.input, true));
+    assert_string_equal(run(&c, "efgh", "abcdefgh"), "");
+    end(&c);
+}
+
+/* The file "b" has been fetched, and is now missing in the source. */
+static uint64_t count_only_copies(struct sync_case *c, uint64_t ctime_ns) {
+    prepare(c, "a", "ab");
+    entries_find(&c->target, "b", false)->ctime_ns = ctime_ns;
+    plan_free_actions(&c->plan);
+    plan_make(&c->input, &c->plan);
+    assert_string_equal(deletions(c), "b");
+    return only_copy_mark(&c->input, &c->plan);
+}
+
+static void fetch_at(struct sync_case *c, uint64_t ctime_ns) {
+    prepare(c, "ab", "ab");
+    entries_find(&c->target, "b", false)->ctime_ns = ctime_ns;
+    (void)decide(c);
+}
+
+TEST(only_an_unedited_copy_needs_no_trash) {
+    struct sync_case c;
+    begin(&c, PLAN_RESTORE, false);
+    assert_int_equal(count_only_copies(&c, NS_PER_SECOND), 1);
+    fetch_at(&c, NS_PER_SECOND);
+    assert_int_equal(count_only_copies(&c, NS_PER_SECOND), 0);
+    assert_int_equal(count_only_copies(&c, 2 * NS_PER_SECOND), 1);
+    fetch_at(&c, 'b'); /* An edit in the tick of the download has set both times. */
+    assert_int_equal(count_only_copies(&c, 'b'), 1);
+    end(&c);
+}
+
+TEST(the_trash_yields_to_a_full_disk) {
+    assert_int_equal(only_copy_trash_days((struct trash_disk){100, 1000}), TRASH_DAYS);
+    assert_int_equal(only_copy_trash_days((struct trash_disk){99, 1000}), TRASH_DAYS_MIN);
+    assert_true(only_copy_fits((struct trash_disk){100, 1000}, 50));
+    assert_false(only_copy_fits((struct trash_disk){100, 1000}, 51));
 }
 
 TEST(thumbnails_neither_prevent_nor_cause_a_hold) {
