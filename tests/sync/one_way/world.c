@@ -21,6 +21,7 @@
 #define CALL_NS 2000
 #define TIME_UNIT_NS (10 * NS_PER_MS) /* Users set times that each disk can hold. */
 #define PASS_NS (300 * NS_PER_MS)
+#define OLD_FILE_AGE_NS (86400 * NS_PER_SECOND)
 #define SETTLING_PASSES 6
 #define BUILD_FILES_MAX 10
 
@@ -103,6 +104,10 @@ static void save_new(const struct model_side *side, const char *path) {
                                   w.setup.disk.is_exfat ? w.setup.disk.user : MODEL_USER * (uint32_t)model_draw(3)};
     model_now_ns += w.last_mtime_ns + TIME_UNIT_NS > model_now_ns ? TIME_UNIT_NS : 0;
     file.mtime_ns = w.last_mtime_ns = model_now_ns / TIME_UNIT_NS * TIME_UNIT_NS;
+    if (side == &disk_side && side == w.setup.target && !w.setup.updates && one_in(2)) {
+        file.mtime_ns -= OLD_FILE_AGE_NS; /* as with `cp -p` */
+        model_now_ns += TIME_UNIT_NS;     /* A copy gets its stamp at once. */
+    }
     (void)snprintf(file.path, sizeof(file.path), "%s", path);
     save(side, file);
 }
