@@ -250,6 +250,10 @@ static int read_options(struct cli_args *args, struct copy_command *c) {
                           "cp: --at needs a local destination, such as ./old; 'shoal undo --at' restores in place");
     }
 
+    if (!c->request.moves && cli_given(args, "trash")) {
+        return cli_refuse(args, "cp: --trash needs a local destination, such as ./copy");
+    }
+
     if (c->tree.json) {
         c->tree.tree_option = "json";
     }
@@ -320,6 +324,7 @@ static const struct cli_option cp_options[] = {
     {"json", 0, NULL, "With -r, print the summary as {copied, ignored, failed, size}.",
      CLI_FLAG(struct copy_command, tree.json)},
     {"at", 0, "TIME", "With a local destination, copy the state of TIME, as 'shoal get' does.", CLI_NO_FIELD},
+    {"trash", 0, "DIR", "With a local destination, keep the trash in DIR, as 'shoal get' does.", CLI_NO_FIELD},
     {0}};
 
 const struct cli_command command_cp = {

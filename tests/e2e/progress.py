@@ -79,7 +79,7 @@ def check_transfers() -> None:
         (f"get {files} named",),
         ("sync tree synced/",),
         ("sync --back back tree/",),
-        ("sync --delete small surplus/", "5 of 5 files"),
+        ("sync --delete --no-hold small surplus/", "5 of 5 files"),
         ("sync --watch watched watched/",),
         ("sync --two-way both both/",),
         ("check tree tree/",),

@@ -73,6 +73,10 @@ echo edit >www/d/2
 trashes 1 'get -r keeps an edit' "$SHOAL" get -r "$folder" www
 echo edit >www/d/2
 trashes 1 'so does cp -r' "$SHOAL" cp -r "$folder" ./www
+echo edit >www/d/2
+trashes 1 'cp -r takes another place' "$SHOAL" cp -r "$folder" ./www --trash other
+echo edit >www/d/2
+trashes 0 'or none' "$SHOAL" cp -r --no-trash "$folder" ./www
 touch -r www/d/3 reference
 echo 'edit 3' >www/d/3
 touch -r reference www/d/3

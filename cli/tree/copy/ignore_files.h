@@ -8,8 +8,8 @@
 /* Call it before the first listing. A scope that names such a file becomes whole. */
 void ignore_files_begin(struct transfer *t, struct tree_scope *scope);
 void ignore_files_release(struct transfer *t);
-/* The `enters` of a scan, so that it stays out of ignored directories. */
-int ignore_files_enter(void *side, const struct tree_entry *directory, int fd);
+/* The `enters` of a scan, so that it stays out of ignored directories. `ctx` is the tree_side. */
+int ignore_files_enter(void *ctx, const struct tree_entry *directory, int fd);
 /* Call it after each listing. Prints errors and returns an exit code. */
 int ignore_files_read(struct tree_side *side, const struct tree_scope *scope, const struct tree_entries *listing);
 /* Call it once both sides are listed. It gives the planner its hints, and sets `ignored`. */

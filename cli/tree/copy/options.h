@@ -18,7 +18,7 @@ extern const struct cli_option tree_pattern_options[], tree_bound_options[];
     "The first --include or --exclude that matches a path decides. If a pattern has no effect but\n"   \
     "resembles a file that would be deleted or overwritten, the command changes nothing.\n"
 
-#define TREE_IGNORE_USAGE "Paths that a .shoalignore on either side names are neither copied nor deleted.\n"
+#define TREE_IGNORE_USAGE "Paths that a .shoalignore names are neither copied nor deleted.\n"
 
 #define TREE_TRASH_USAGE                                                                                \
     "If the download of a tree would destroy a local file that was edited or never stored, that file\n" \

@@ -117,7 +117,7 @@ static int check_outside(int root, const char *place) {
 
 /* Anyone can create a name in a shared directory. Returns 0, an errno or IS_FOREIGN. */
 static int open_place(const char *place, int *ret_fd) {
-    struct stat st;
+    struct stat st = {0};
     const int fd = open(place, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     int error = fd < 0 || fstat(fd, &st) != 0 ? errno : 0;
     if (error == 0 && SYS_HAS_MODES && st.st_uid != geteuid()) {

@@ -17,6 +17,11 @@ struct tree_entry *only_copy_victim(const struct plan_action *action) {
     return copies ? action->entry->counterpart : action->entry;
 }
 
+/* The bases in a home directory are never stored, and each run writes its own anew. */
+static bool is_users_content(const struct tree_entry *copy) {
+    return copy->state == ENTRY_PRESENT && !base_path_is_base(copy->path);
+}
+
 static bool is_in_source(const struct tree_entry *copy) {
     const struct tree_entry *entry = copy->counterpart;
     if (!entry) {
@@ -41,7 +46,7 @@ uint64_t only_copy_mark(const struct plan_input *in, const struct tree_plan *pla
     uint64_t count = 0;
     for (size_t i = 0; i < plan->count; i++) {
         struct tree_entry *victim = only_copy_victim(&plan->actions[i]);
-        if (victim && victim->state == ENTRY_PRESENT && !is_in_source(victim) && !was_superseded(in, victim)) {
+        if (victim && is_users_content(victim) && !is_in_source(victim) && !was_superseded(in, victim)) {
             victim->plan.is_only_copy = true;
             count++;
         }
