@@ -16,9 +16,8 @@ echo late | must put 1 - small/late
 must nightly small
 must shoal 1 backup backup
 must shoal 1 rm --now small/01
-XDG_STATE_HOME=/dev/null expect 0 'a sync without a state directory' nightly small
+TMPDIR=$work XDG_STATE_HOME=/dev/null refused 0 "are kept for .* in $work/shoal-trash" 'a sync without a state directory' nightly small
 [ ! -e nightly/small/01 ] || fail 'the removed file stays'
-[ ! -s stderr ] || fail "the sync complains: $(cat stderr)"
 stop 1
 
 start_fixture

@@ -309,16 +309,19 @@ static uint64_t earlier_size(const struct tree_past *past, uint64_t target_files
 
 static void note_sizes(const struct plan_input *in) {
     struct tree_past *past = in->past;
-    uint64_t files = 0, arrivals = 0;
+    uint64_t files = 0, explained = 0, arrivals = 0;
     for (size_t i = 0; i < in->destination->count; i++) {
         const struct tree_entry *entry = in->destination->all[i];
-        files += is_counted(entry) && !is_covered(past, entry);
+        if (is_counted(entry) && !is_covered(past, entry)) {
+            files++;
+            explained += pending_loss_explains(past, entry);
+        }
     }
     for (size_t i = 0; i < in->source->count; i++) {
         const struct tree_entry *entry = in->source->all[i];
         arrivals += is_counted(entry) && entry->plan.changes && !entry->counterpart;
     }
-    const struct tree_sizes sizes = {MAX(earlier_size(past, files), count_source(in)), files + arrivals};
+    const struct tree_sizes sizes = {MAX(earlier_size(past, files - explained), count_source(in)), files + arrivals};
     if (sizes.source < sizes.target) {
         base_put(&past->base, BASE_COMPARED, TREE_SIZES, &sizes, sizeof(sizes));
     } else {
@@ -354,6 +357,18 @@ static void continue_hold(const struct plan_input *in, struct tree_plan *plan) {
     plan_hold(in, plan, is_covered);
 }
 
+/* A pending loss keeps its files by itself, and its own remedies must end that. */
+static struct target_counts without_pending_loss(const struct plan_input *in, struct target_counts counts) {
+    for (size_t i = 0; i < in->destination->count; i++) {
+        const struct tree_entry *entry = in->destination->all[i];
+        if (is_counted(entry) && entry_is_lost(entry) && pending_loss_explains(in->past, entry)) {
+            counts.files--;
+            counts.losses--;
+        }
+    }
+    return counts;
+}
+
 /* A source that was missing or empty may be a new disk that is half restored, or a site that was built anew. */
 static bool is_due(const struct plan_input *in, const struct tree_plan *plan, struct target_counts counts) {
     const bool was_absent = counts.losses > 0 && base_has(&in->past->base, BASE_HOLDS_ALL, WAS_ABSENT);
@@ -372,7 +387,7 @@ static void review_whole(const struct plan_input *in, struct tree_plan *plan) {
         return;
     }
     measure_target(in, counts);
-    if (is_due(in, plan, counts)) {
+    if (is_due(in, plan, is_strict(in->past) ? counts : without_pending_loss(in, counts))) {
         cover_missing(in, plan);
         plan_hold(in, plan, is_covered);
         measure_target(in, count_target(in));

@@ -69,6 +69,8 @@ bool hold_needs_memory(const struct tree_past *past);
 /* pending_loss.c. Call the first after each reading of the evidence, and the last after the actions. */
 void pending_loss_follow(struct tree_past *past, uint64_t stamp);
 bool pending_loss_keeps_copy(const struct tree_past *past, const struct tree_entry *entry);
+/* Whether the source lacks this entry of the target, and a known loss keeps it. */
+bool pending_loss_explains(const struct tree_past *past, const struct tree_entry *entry);
 void pending_loss_decide(const struct plan_input *in, struct tree_plan *plan);
 void pending_loss_record(const struct plan_input *in);
 

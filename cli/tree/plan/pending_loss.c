@@ -32,6 +32,10 @@ static bool is_uncleared(const struct tree_past *past, const struct tree_entry *
     return past->loss.stamp != 0 && !base_has(&past->base, BASE_CLEARED, key_of(past, entry));
 }
 
+bool pending_loss_explains(const struct tree_past *past, const struct tree_entry *entry) {
+    return !entry->counterpart && !past->loss.is_unsure && is_uncleared(past, entry);
+}
+
 /* A file's own time can be set, and the other two come from different clocks, so both comparisons must agree. */
 static bool is_newer(const struct tree_entry *entry, const struct tree_entry *copy) {
     const uint64_t copied_ms = copy->name ? copy->stored_ms : copy->ctime_ns / NS_PER_MS;

@@ -256,6 +256,9 @@ static bool has_shrunk(size_t known, size_t lost) {
     if (offered == 0) {
         return false; /* Such a run deletes nothing, and the next one decides. */
     }
+    if (folder_has_loss()) {
+        return false; /* The loss keeps its last copies, until a user accepts it. */
+    }
     return lost > 0 && ((o.saw_no_root && offered < known) || (2 * offered <= known && known - offered >= LOSS_MIN));
 }
 

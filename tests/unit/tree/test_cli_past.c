@@ -131,6 +131,27 @@ TEST(a_source_that_was_missing_is_held_if_it_returns_smaller) {
     end(&c);
 }
 
+TEST(an_accepted_loss_needs_no_second_confirmation) {
+    struct sync_case c = {0};
+    (void)run_once(&c, "abcdef", "abcdef");
+    pending_loss_follow(&c.past, 1);
+    assert_string_equal(run(&c, "a", "abcdef"), "");
+    assert_int_equal(c.plan.held_for_loss, 5);
+    pending_loss_follow(&c.past, 0);
+    assert_string_equal(run(&c, "a", "abcdef"), "bcdef");
+    end(&c);
+}
+
+TEST(an_unreadable_record_of_loss_excuses_no_smaller_source) {
+    struct sync_case c = {0};
+    (void)run_once(&c, "abcdef", "abcdef");
+    c.past.loss.is_unsure = true;
+    assert_string_equal(run(&c, "a", "abcdef"), "");
+    c.past.loss.is_unsure = false;
+    assert_string_equal(run(&c, "a", "abcdef"), "");
+    end(&c);
+}
+
 TEST(a_partial_pass_that_could_halve_the_tree_needs_the_whole_tree) {
     struct sync_case c;
     begin(&c, PLAN_STORE, true);
