@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cli/coord/lock_fence.h"
-#include "cli/bucket/sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/name_args.h"
 #include "cli/term/name_hints.h"
@@ -132,7 +131,7 @@ static int copy_file(const struct cli_args *args, struct shoal *shoal, struct co
     receipt_begin_file(&copy->receipt, shoal, &file);
     struct shoal_op *op = send_copy(shoal, copy, names);
     const int rc = shoal_file_info(op, &stored);
-    if (rc != 0 || shoal_op_warning(op)) {
+    if (rc != 0) {
         progress_clear(&copy->progress);
     }
     copy->has_warned = receipt_end_file(&copy->receipt, &file, rc == 0 ? stored : NULL);
@@ -142,15 +141,9 @@ static int copy_file(const struct cli_args *args, struct shoal *shoal, struct co
     } else {
         exit_code = cli_report(op, rc);
     }
-    const bool has_warning = shoal_op_warning(op) != NULL;
     shoal_op_free(op);
     TRY(exit_code);
 
-    if (copy->moves) {
-        bucket_sse_warn_if_plain(shoal, names->new_name); /* The result of a rename in a file system has no warning. */
-    } else {
-        bucket_sse_warn_after_put(shoal, names->new_name, has_warning);
-    }
     copy->has_warned |= names_warn_of_bucket(shoal, names->new_name);
     return CLI_DONE;
 }
@@ -257,6 +250,10 @@ static int read_options(struct cli_args *args, struct copy_command *c) {
                           "cp: --at needs a local destination, such as ./old; 'shoal undo --at' restores in place");
     }
 
+    if (!c->request.moves && cli_given(args, "trash")) {
+        return cli_refuse(args, "cp: --trash needs a local destination, such as ./copy");
+    }
+
     if (c->tree.json) {
         c->tree.tree_option = "json";
     }
@@ -324,9 +321,10 @@ static const struct cli_option cp_options[] = {
      CLI_FLAG(struct copy_command, request.if_absent)},
     {NAMES_FENCE_OPTION(struct copy_command, request.fence)},
     {CLI_INCLUDE(tree_common_options, struct copy_command, tree)},
-    {"json", 0, NULL, "With -r, print the summary as {copied, failed, size}.",
+    {"json", 0, NULL, "With -r, print the summary as {copied, ignored, failed, size}.",
      CLI_FLAG(struct copy_command, tree.json)},
     {"at", 0, "TIME", "With a local destination, copy the state of TIME, as 'shoal get' does.", CLI_NO_FIELD},
+    {"trash", 0, "DIR", "With a local destination, keep the trash in DIR, as 'shoal get' does.", CLI_NO_FIELD},
     {0}};
 
 const struct cli_command command_cp = {
@@ -341,7 +339,7 @@ const struct cli_command command_cp = {
                    "source, cp is 'shoal put'. With a local destination, it is 'shoal get'.\n\n"
                    "A copy shares its data with the original, so it takes no extra space. Later changes to one do not\n"
                    "affect the other. A coded file that is copied into a replicated bucket is decoded "
-                   "first.\n\n" TREE_PATTERN_USAGE "\n"
+                   "first.\n\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
                    "Example:\n\n"
                    "    shoal cp docs/report.pdf archive/\n",
     .protects_sse = true,
@@ -355,7 +353,8 @@ static const struct cli_option mv_options[] = {
      CLI_FLAG(struct copy_command, request.if_absent)},
     {NAMES_FENCE_OPTION(struct copy_command, request.fence)},
     {CLI_INCLUDE(tree_common_options, struct copy_command, tree)},
-    {"json", 0, NULL, "With -r, print the summary as {moved, failed, size}.", CLI_FLAG(struct copy_command, tree.json)},
+    {"json", 0, NULL, "With -r, print the summary as {moved, ignored, failed, size}.",
+     CLI_FLAG(struct copy_command, tree.json)},
     {0}};
 
 const struct cli_command command_mv = {
@@ -370,7 +369,7 @@ const struct cli_command command_mv = {
         "Each file moves in one transaction, so after any failure it has exactly one of its two names. Retry\n"
         "an interrupted mv -r to move the rest. 'shoal undo' on the old name restores the moved file there;\n"
         "a rename within a file system keeps no such version. mv -r out of one copies all hard links before\n"
-        "it removes them.\n\n" TREE_PATTERN_USAGE "\n"
+        "it removes them.\n\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
         "Example:\n\n"
         "    shoal mv archive/report.pdf archive/2026/report.pdf\n",
     .protects_sse = true,

@@ -101,7 +101,7 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
         entry->state = ENTRY_UNNAMEABLE;
     } else if (entry->is_directory && !filter_descends(params->filter, entry_stored_path(entry))) {
         entry->state = ENTRY_NOT_WALKED;
-    } else if (strcmp(name, TWO_WAY_HOME) == 0 && faccessat(at, TWO_WAY_HOME "/base", F_OK, 0) == 0) {
+    } else if (strcmp(name, TWO_WAY_HOME) == 0 && faccessat(at, TWO_WAY_HOME "/" TWO_WAY_BASE, F_OK, 0) == 0) {
         entry->state = ENTRY_TWO_WAY;
     } else if (entry->is_directory && params->one_file_system && entry->device != entries->all[0]->device) {
         entry->state = ENTRY_MOUNT;
@@ -132,6 +132,10 @@ int scan_names(int directory, struct tree_entries *out) {
     }
     entries_finish(out);
     return error;
+}
+
+bool scan_is_real_name(const char *name) {
+    return name[0] != '\0' && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
 }
 
 /* Looks up the paths of the scope in a directory. Those below it directly follow its own. The directory is read only if
@@ -175,6 +179,11 @@ static void read_directory(const struct scan_params *params, const struct tree_s
     if (params->guard &&
         node_guard_matches(params->guard, fd, &(const struct stat){.st_dev = entry->device, .st_ino = entry->inode})) {
         entry->state = ENTRY_NODE;
+    }
+
+    const int error = params->enters && entry->state == ENTRY_PRESENT ? params->enters(params->ctx, entry, fd) : 0;
+    if (error != 0) {
+        mark_unreadable(entry, error);
     }
 
     const bool is_partial = scope_is_partial(scope, entry->path);
