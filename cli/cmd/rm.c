@@ -7,12 +7,14 @@
 #include "cli/term/name_args.h"
 #include "cli/cmd/files/finding.h"
 #include "cli/cmd/files/purge.h"
+#include "cli/cmd/files/removal_note.h"
 #include "cli/tree/copy/receipt.h"
 #include "crypto/errors.h"
 
 struct rm_tree {
     bool now, bypass;
-    bool by_version; /* --now in a bucket with versioning, where a name may have any number of versions */
+    bool by_version;           /* --now in a bucket with versioning, where a name may have any number of versions */
+    struct removal_note *note; /* NULL if nothing can be restored */
 };
 
 /* The entry of a folder may be removed by name, as in "ls -r | xargs rm", but users often expect more of that. */
@@ -35,13 +37,16 @@ static void rm_warn_of_folders(struct cli_args *args) {
  * Removes only the listed version, so a file that was stored after the listing survives. With --now, old versions are
  * purged together with their name, or one by one if the name is already removed or `by_version` is set.
  */
-static bool rm_below(const void *ctx, const struct shoal_file *file, bool first, bool gone,
+static bool rm_below(void *ctx, const struct shoal_file *file, bool first, bool gone,
                      struct shoal_change_options *out) {
     const struct rm_tree *tree = ctx;
     if (gone || tree->by_version) {
         out->version = file->version;
     } else {
         out->if_version = file->version;
+    }
+    if (tree->note) {
+        removal_note_add(tree->note, removal_key(file));
     }
     out->purge = tree->by_version || (tree->now && !gone);
     out->bypass_governance = tree->by_version && tree->bypass;
@@ -73,6 +78,7 @@ struct rm_command {
     struct receipt receipt;
     struct tree_options tree;
     struct tree_entries planned;
+    struct removal_note note;
     bool recursive, now;
 };
 
@@ -88,7 +94,7 @@ static void rm_print_receipt(const struct cli_args *args, struct rm_command *c, 
         receipt_end_bucket(&c->receipt, shoal);
         shoal_close(shoal);
     }
-    receipt_print_removed(&c->receipt, folder, cli_given(args, "now version"));
+    receipt_print_removed(&c->receipt, folder, c->note.id, cli_given(args, "now version"));
 }
 
 static int rm_recursive(struct cli_args *args, struct rm_command *c) {
@@ -105,9 +111,13 @@ static int rm_recursive(struct cli_args *args, struct rm_command *c) {
         TRY(finding_plan_removal(&c->tree, folder, tree.now, &c->planned));
         params.planned = &c->planned;
     }
+    if (!tree.now && !params.dry_run) {
+        tree.note = &c->note;
+    }
     params.versions = tree.now;
     params.ctx = &tree;
     const int exit_code = batch_run(args, &params);
+    removal_note_close(&c->note);
     rm_print_receipt(args, c, folder, exit_code);
     return exit_code;
 }

@@ -2,7 +2,7 @@
 #include <unistd.h>
 
 #include "cli/term/options.h"
-#include "cli/cmd/files/batch.h"
+#include "cli/cmd/files/undo_folder.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/list/timed_listing.h"
 #include "crypto/errors.h"
@@ -10,20 +10,12 @@
 struct undo_command {
     struct shoal_change_options how;
     struct batch_params batch;
-    uint64_t at_ms;
+    uint64_t at_ms, since_ms;
+    const char *removal;
 };
 
-/* Restores the newest version of each removed name, unless the name is stored again meanwhile. */
-static bool restore(const void *ctx, const struct shoal_file *file, bool first, bool gone,
-                    struct shoal_change_options *out) {
-    (void)ctx;
-    (void)file;
-    out->if_absent = true;
-    return first && gone;
-}
-
 /* Restores the version that a name had at the time of --at, unless it is still current. */
-static bool restore_earlier(const void *ctx, const struct shoal_file *file, bool first, bool gone,
+static bool restore_earlier(void *ctx, const struct shoal_file *file, bool first, bool gone,
                             struct shoal_change_options *out) {
     (void)ctx;
     (void)first;
@@ -64,8 +56,7 @@ static int undo_files(struct cli_args *args, struct undo_command *c) {
 static int undo_run(struct cli_args *args) {
     struct undo_command c = {
         .how.size = sizeof(c.how),
-        .batch = {
-            .verb = "restore", .done = "restored", .versions = true, .change = shoal_restore, .request = restore}};
+        .batch = {.verb = "restore", .done = "restored", .versions = true, .change = shoal_restore}};
     if (cli_parse(args, &c) == CLI_STOP) {
         return args->exit;
     }
@@ -73,14 +64,15 @@ static int undo_run(struct cli_args *args) {
     const bool recursive = cli_given(args, "recursive");
     const bool versioned = cli_given(args, "version");
     const bool timed = cli_given(args, "at");
+    const bool has_start = cli_given(args, "since");
     if (recursive && versioned) {
         return cli_refuse(args, "undo: --version cannot be used with -r");
     }
-    if (timed && versioned) {
-        return cli_refuse(args, "undo: give either --version or --at");
+    if (versioned + timed + has_start + (c.removal != NULL) > 1) {
+        return cli_refuse(args, "undo: give either --version, --at, --since or --removal");
     }
-    if (!recursive && cli_given(args, "dry-run")) {
-        return cli_refuse(args, "undo: --dry-run requires -r");
+    if (!recursive && cli_given(args, "dry-run since removal")) {
+        return cli_refuse(args, "undo: each of --dry-run, --since and --removal requires -r");
     }
     if (cli_expect_operands(args, 1, recursive || versioned || timed ? 1 : args->argc) == CLI_STOP) {
         return args->exit;
@@ -88,20 +80,24 @@ static int undo_run(struct cli_args *args) {
     if (!recursive) {
         return undo_files(args, &c);
     }
-    if (timed) {
-        c.batch.at_ms = &c.at_ms;
-        c.batch.request = restore_earlier;
-        c.batch.verbose = true;
+    if (!timed) {
+        return undo_folder(args, &c.batch, c.removal, has_start ? &c.since_ms : NULL);
     }
+    c.batch.at_ms = &c.at_ms;
+    c.batch.request = restore_earlier;
+    c.batch.verbose = true;
     return batch_run(args, &c.batch);
 }
 
 static const struct cli_option options[] = {
     {"version", 0, "V", "Restore version V, not the most recent one (see 'shoal ls --versions').",
      NAMES_VERSION(struct undo_command, how.version)},
-    {"recursive", 'r', NULL,
-     "Restore every removed file in FOLDER, however long ago it was removed. Existing files stay as they are.",
+    {"recursive", 'r', NULL, "Restore the files of the last removal in FOLDER. Existing files stay as they are.",
      CLI_NO_FIELD},
+    {"removal", 0, "ID", "With -r, restore the files of the 'shoal rm -r' that has printed ID.",
+     CLI_TEXT(struct undo_command, removal)},
+    {"since", 0, "TIME", "With -r, restore every file that has been removed since TIME.",
+     CLI_FIELD(listing_read_start, uint64_t, struct undo_command, since_ms)},
     {"at", 0, "TIME",
      "Restore the version of TIME, such as '2026-01-31 14:00' or '2h ago'. With -r, print the names of the restored "
      "files, keep newer files, and exit with 7 if a file is skipped or may be missing.",
@@ -116,7 +112,7 @@ const struct cli_command command_undo = {
     .synopsis = "  shoal undo [-d DIR] NAME...\n"
                 "  shoal undo [-d DIR] --version V NAME\n"
                 "  shoal undo [-d DIR] --at TIME NAME\n"
-                "  shoal undo [-d DIR] [--at TIME] [-n] -r FOLDER\n",
+                "  shoal undo [-d DIR] [--removal ID | --since TIME | --at TIME] [-n] -r FOLDER\n",
     .options = options,
     .description =
         "If the name has a current file, that file becomes a kept version, so a second undo restores it.\n"

@@ -108,7 +108,8 @@ undoes_to_a_time() { # BUCKET SETTING...
     for missing in new earlier chang; do
         refused 3 'no version is kept from that time' "--at for $b/$missing" shoal cat --at "$past" "$b/$missing"
     done
-    prints 0 "restore $b/deleted,restore $b/earlier" undo -rn "$b/"
+    prints 0 "restore $b/deleted" undo -rn --since "$past" "$b/"
+    prints 0 "restore $b/deleted,restore $b/earlier" undo -rn --since '1h ago' "$b/"
     plan="restore $b/changed,restore $b/deleted,skip $b/new"
     prints 7 "$plan" undo -r --at "$past" --dry-run "$b/"
     holds "$b/changed" large

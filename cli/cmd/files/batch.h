@@ -21,9 +21,8 @@ struct batch_params {
     batch_change *change;
     /* Sets the options of the change, or returns false to pass over the entry. `first`: this is the first entry of its
      * name. `gone`: the name has only kept versions. */
-    bool (*request)(const void *ctx, const struct shoal_file *e, bool first, bool gone,
-                    struct shoal_change_options *out);
-    const void *ctx;
+    bool (*request)(void *ctx, const struct shoal_file *e, bool first, bool gone, struct shoal_change_options *out);
+    void *ctx;
 };
 
 /* The folder is the first operand. A name that was removed or written since the listing is passed over. Prints errors,

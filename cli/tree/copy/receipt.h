@@ -68,8 +68,8 @@ void receipt_end_tree(struct receipt *r, const struct transfer *t);
  * NULL or the command that reverts a move or a copy. */
 void receipt_print_stored(const struct receipt *r, const char *verb, const char *place, const char *back);
 void receipt_print_fetched(const struct receipt *r, const char *path);
-/* `folder` is NULL if files were removed by name. */
-void receipt_print_removed(const struct receipt *r, const char *folder, bool is_final);
+/* `folder` is NULL if files were removed by name. `removal` is the id for undo -r, or "". */
+void receipt_print_removed(const struct receipt *r, const char *folder, const char *removal, bool is_final);
 /* Warns if the last tree was probably meant to become a folder inside `target`, as it would with cp(1). */
 void receipt_warn_of_mixing(const struct receipt *r, const char *typed_source, const char *target);
 

@@ -101,7 +101,15 @@ void receipt_print_fetched(const struct receipt *r, const char *path) {
     }
 }
 
-void receipt_print_removed(const struct receipt *r, const char *folder, bool is_final) {
+static void print_folder_undo(const struct receipt *r, const char *folder, const char *removal) {
+    if (removal[0] == '\0') {
+        fprintf(stderr, "; to list what an undo would restore: %s", SHELL_COMMAND(r->args, "undo -rn", folder));
+        return;
+    }
+    fprintf(stderr, "; to restore: %s", SHELL_COMMAND(r->args, "undo -r --removal", removal, folder));
+}
+
+void receipt_print_removed(const struct receipt *r, const char *folder, const char *removal, bool is_final) {
     if (r->is_shown && r->replaced == 0) {
         fputs("removed no file\n", stderr);
     }
@@ -117,7 +125,7 @@ void receipt_print_removed(const struct receipt *r, const char *folder, bool is_
     if (is_final) {
         fputs("; this cannot be undone", stderr);
     } else if (folder && !r->keeps_no_versions) {
-        fprintf(stderr, "; to restore: %s", SHELL_COMMAND(r->args, "undo -r", folder));
+        print_folder_undo(r, folder, removal);
     } else {
         print_undo(r, NULL, NULL);
     }

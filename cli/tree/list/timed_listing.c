@@ -38,9 +38,8 @@ static const char *read_fraction(const char *text, uint64_t *ret_ms) {
 }
 
 /* "2026-01-31", then optionally "T14:00" or " 14:00", seconds, a fraction, and "Z", "UTC" or an offset. */
-static bool read_date(const char *text, uint64_t *ret_ms) {
+static bool read_date(const char *text, uint64_t fraction_ms, uint64_t *ret_ms) {
     struct tm tm = {.tm_isdst = -1}, zone = {0};
-    uint64_t fraction_ms = END_OF_SECOND_MS;
     const char *at = strptime(text, "%Y-%m-%d", &tm);
 
     if (at && (*at == 'T' || *at == ' ') && isdigit((unsigned char)at[1])) {
@@ -77,9 +76,9 @@ static bool read_date(const char *text, uint64_t *ret_ms) {
     return at && *at == '\0' && seconds >= 0 && tm.tm_mday == day; /* mktime turns February 30 into March */
 }
 
-static bool read_epoch(const char *text, uint64_t *ret_ms) {
+static bool read_epoch(const char *text, uint64_t fraction_ms, uint64_t *ret_ms) {
     char digits[TIME_TEXT_MAX];
-    uint64_t seconds = 0, fraction_ms = END_OF_SECOND_MS;
+    uint64_t seconds = 0;
     size_t size = strspn(text, "0123456789");
     (void)snprintf(digits, sizeof(digits), "%.*s", (int)size, text);
     bool is_valid =
@@ -103,26 +102,35 @@ static bool read_age(const char *text, uint64_t *ret_ms) {
     return is_valid;
 }
 
-static bool read_time(const char *text, uint64_t *ret_ms) {
+/* `fraction_ms` applies to a text that has none. */
+static bool read_time(const char *text, uint64_t fraction_ms, uint64_t *ret_ms) {
     if (strlen(text) >= TIME_TEXT_MAX) {
         return false;
     }
     if (text[0] == '@') {
-        return read_epoch(text + 1, ret_ms);
+        return read_epoch(text + 1, fraction_ms, ret_ms);
     }
-    if (read_date(text, ret_ms)) {
+    if (read_date(text, fraction_ms, ret_ms)) {
         return true;
     }
     return read_age(text, ret_ms);
 }
 
-int listing_read_time(const struct cli_value *value) {
-    if (read_time(value->text, value->field)) {
+static int read_option(const struct cli_value *value, uint64_t fraction_ms) {
+    if (read_time(value->text, fraction_ms, value->field)) {
         return CLI_END;
     }
     return cli_refuse(value->args,
-                      "%s: --at '%s' is not a time: use '2026-01-31 14:00', 2026-01-31T13:00:00Z or '2h ago'",
-                      value->args->command->name, value->text);
+                      "%s: --%s '%s' is not a time: use '2026-01-31 14:00', 2026-01-31T13:00:00Z or '2h ago'",
+                      value->args->command->name, value->option->name, value->text);
+}
+
+int listing_read_time(const struct cli_value *value) {
+    return read_option(value, END_OF_SECOND_MS);
+}
+
+int listing_read_start(const struct cli_value *value) {
+    return read_option(value, 0);
 }
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */

@@ -22,6 +22,7 @@ struct listing_params {
 /* Reads the value of --at as milliseconds since 1970. A time in whole seconds includes all of that second, so that the
  * times that ls prints can be used. */
 cli_reader listing_read_time;
+cli_reader listing_read_start; /* the same for the start of a period, which is the start of that second */
 /* Lists the names as of `at_ms` or LISTING_NOW. A version of the past has `ended_ms` unless it is still current.
  * Prints errors and warnings, and returns an exit code.
  * *ret_is_incomplete, unless NULL, tells whether the bucket's retention may have dropped a version of that time. */
