@@ -99,8 +99,16 @@ struct shoal_file {
     bool has_customer_key;   /* that is SSE-C; not from shoal_list */
     bool is_sealed;          /* the handle has decrypted it with the key of its bucket */
     const void *raw_content; /* from shoal_list with `raw_contents`: the `raw_size` verified bytes, or NULL */
+    bool is_automatic;       /* from shoal_list: an old version that has the time of shoal_keep_history */
 };
 #define SHOAL_RETURN_STEP 65536
+
+/* HISTORY. A bucket with the `versions` and `keep_ms` of SHOAL_BUCKET_DEFAULTS has automatic retention. It keeps one
+ * old version of each name for an hour, which suits programs that rewrite files. A program that acts for a person sets
+ * `keeps`: each version that its later requests replace or remove then stays for SHOAL_HISTORY_MS, and a name keeps
+ * SHOAL_VERSIONS_MAX of those. Both times fall as the disks of the swarm fill up. */
+void shoal_keep_history(struct shoal *s, bool keeps);
+#define SHOAL_HISTORY_MS (UINT64_C(30) * 24 * 3600 * 1000)
 
 /* Returns 0, SHOAL_ERR_INVALID or SHOAL_ERR_TOO_LARGE. Unless `out` is NULL, writes the name as listings show it. */
 int shoal_check_name(const char *name, size_t size, char out[SHOAL_NAME_MAX + 1]);
@@ -217,8 +225,9 @@ struct shoal_update_options {
     bool bypass_governance;
     uint8_t padding[7];
 };
-/* Changes the current version, or one that versioning keeps, in place: its id and date stay. SHOAL_ERR_LOCKED if that
- * would weaken a retention that has not ended, and SHOAL_ERR_INVALID for a lock in a bucket without object lock. */
+/* Changes a version in place: its id and date stay. Of one that is kept only for undo, it changes just `system`.
+ * SHOAL_ERR_LOCKED if that would weaken a retention that has not ended, and SHOAL_ERR_INVALID for a lock in a bucket
+ * without object lock. */
 struct shoal_op *shoal_update(struct shoal *s, const char *name, const struct shoal_update_options *options);
 
 #define SHOAL_PIECES_MAX 10000 /* of one file; each takes about 30 bytes and its name, of at most 1 MiB in all */
@@ -319,7 +328,7 @@ struct shoal_bucket_settings {
     uint64_t keep_ms;              /* how long; 0: for ever */
     uint64_t files_max, bytes_max; /* the quota; 0: none */
 };
-#define SHOAL_BUCKET_DEFAULTS SHOAL_LITERAL(shoal_bucket_settings, 0, 1, 3600000, 0, 0) /* one version, for an hour */
+#define SHOAL_BUCKET_DEFAULTS SHOAL_LITERAL(shoal_bucket_settings, 0, 1, 3600000, 0, 0) /* see HISTORY */
 enum shoal_versioning { SHOAL_VERSIONING_OFF, SHOAL_VERSIONING_ENABLED, SHOAL_VERSIONING_SUSPENDED };
 /* A bucket exists from its first file on, and has a record once shoal_bucket_create has given it one. */
 struct shoal_bucket_record { /* its layout never changes */
@@ -336,6 +345,10 @@ struct shoal_bucket {
     uint64_t files, bytes, old_versions, old_bytes;
     struct shoal_bucket_record record;
     uint64_t retained; /* the old versions and markers that versioning keeps; part of `old_versions` */
+    /* From shoal_bucket_list: */
+    bool is_automatic; /* it has automatic retention; see HISTORY */
+    /* How long a version stays readable if this handle replaces or removes it now. It may be 0 or SHOAL_FOREVER. */
+    uint64_t undo_ms;
 };
 /* Lists all buckets, or only the one with this name. */
 struct shoal_op *shoal_bucket_list(struct shoal *s, const char *name /* or NULL */);
