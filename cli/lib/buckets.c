@@ -3,9 +3,11 @@
 
 #include "cli/lib/files_internal.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 _Static_assert(SHOAL_OWNER_MAX == BUCKET_OWNER_SIZE - 1 && (int)SHOAL_VERSIONING_SUSPENDED == VERSIONING_SUSPENDED,
                "the public constants are those of the protocol");
+_Static_assert(SHOAL_HISTORY_MS == HISTORY_MS, "so is the time of history");
 
 struct lib_buckets_op {
     struct shoal_op base;
@@ -29,6 +31,19 @@ struct shoal_op *shoal_bucket_head(struct shoal *s, const char *name) {
         return NULL;
     }
     return lib_started(op, client_bucket_head(s->core, NULL, lib_or_empty(name)));
+}
+
+static uint64_t undo_ms_of(const struct client_bucket *row) {
+    if (row->record.versioning == VERSIONING_ENABLED) {
+        return SHOAL_FOREVER;
+    }
+    if (bucket_is_automatic(&row->settings)) {
+        return saturating_sub(row->keeps_history ? HISTORY_MS : HISTORY_HOUR_MS, row->shortened_ms);
+    }
+    if (row->settings.versions == 0) {
+        return 0;
+    }
+    return row->settings.lasts_ms == 0 ? SHOAL_FOREVER : row->settings.lasts_ms;
 }
 
 static int take_bucket(struct shoal_op *op, void *ret_bucket) {
@@ -57,7 +72,9 @@ static int take_bucket(struct shoal_op *op, void *ret_bucket) {
                                                .default_retention = row.record.default_retention,
                                                .default_days = row.record.default_days,
                                                .default_years = row.record.default_years},
-                                    .retained = row.retained};
+                                    .retained = row.retained,
+                                    .is_automatic = bucket_is_automatic(&row.settings),
+                                    .undo_ms = undo_ms_of(&row)};
     *(const struct shoal_bucket **)ret_bucket = bucket;
     return 0;
 }

@@ -254,6 +254,15 @@ uint64_t shoal_skip_corrupt(struct shoal *s, bool skips) {
     return count;
 }
 
+void shoal_keep_history(struct shoal *s, bool keeps) {
+    if (!s) {
+        return;
+    }
+    pthread_mutex_lock(&s->mutex);
+    client_keep_history(s->core, keeps);
+    pthread_mutex_unlock(&s->mutex);
+}
+
 uint64_t shoal_connections(struct shoal *s) {
     if (!s) {
         return 0;

@@ -78,6 +78,7 @@ static int take_file(struct shoal_op *op, void *ret_file) {
                                 .is_folder = listed.is_folder,
                                 .is_old = listed.is_old,
                                 .ended_ms = listed.entry.ended_ms,
+                                .is_automatic = listed.entry.is_history,
                                 .part = listed.entry.part,
                                 .raw_content = listed.content};
     memcpy(file->version.bytes, listed.entry.version, sizeof(file->version.bytes));

@@ -2,6 +2,7 @@
 #include "node/chunks/repair_progress.h"
 
 #include "node/chunks/repair_internal.h"
+#include "node/groups/health/history.h"
 #include "node/groups/placement/rebuild_space.h"
 
 #define RATE_WINDOW_MS 30000
@@ -125,5 +126,8 @@ void chunks_repair_progress(const struct chunks *c, struct repair_progress *out)
         } else {
             add_absent(c->params.groups, group, out);
         }
+    }
+    if (history_relieves_self(c->params.groups)) {
+        out->paused_arcs = 0; /* They continue within seconds. */
     }
 }

@@ -703,6 +703,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .upload = c->completes ? no_upload : params->upload,
                                                                  .hides_deduplication = params->hides_deduplication,
                                                                  .plain_only = params->plain_only,
+                                                                 .keeps_history = params->keeps_history,
                                                                  .key = params->key,
                                                                  .more = put_wants,
                                                                  .done = put_ended,

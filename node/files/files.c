@@ -3,11 +3,13 @@
 
 #include "node/files/internal.h"
 #include "node/files/tree_internal.h"
+#include "node/groups/health/history.h"
 #include "node/machine/rows/row_digest.h"
 
 static int create_tasks(struct files *f) {
     TRY(outbox_new(f));
     TRY(old_versions_new(f));
+    TRY(history_count_new(f));
     TRY(upload_sweep_new(f));
     TRY(settle_new(f));
     TRY(convert_new(f));
@@ -51,6 +53,8 @@ void files_free(struct files *f) {
     }
     leader_task_free(f->outbox);
     leader_task_free(f->old_versions);
+    leader_task_free(f->history_count);
+    free(f->arc_contents);
     leader_task_free(f->upload_sweep);
     leader_task_free(f->convert_notice);
     settle_free(f->settle);
@@ -85,6 +89,7 @@ void files_applied(struct files *f, uint32_t group, const struct machine_effect 
         const struct machine_effect *effect = &effects[i];
         if (effect->kind == EFFECT_OUTBOX) {
             leader_task_due(f->outbox, group);
+            history_note_ended(f->params.groups);
         } else if (effect->kind == EFFECT_EXPIRY) {
             old_versions_announced(f, group, effect);
         } else if (effect->kind == EFFECT_REF_ADDED) {
@@ -94,11 +99,13 @@ void files_applied(struct files *f, uint32_t group, const struct machine_effect 
             convert_changed(f->convert, group, effect);
         }
     }
+    history_count_changed(f, group);
     leader_task_advance(f->upload_sweep, group, 0);
     leader_task_advance(f->convert_notice, group, 0);
 }
 
 void files_leader(struct files *f, uint32_t group, bool leading) {
+    history_count_leader(f, group, leading);
     if (leading && group != GROUPS_ROOT) {
         leader_task_due(f->outbox, group);
         leader_task_due(f->old_versions, group);

@@ -1,13 +1,14 @@
 /*
  * Expires old versions. The leader of a name's group looks for those that the bucket's settings no longer keep, and the
- * outbox then releases their chunks. When disk space is scarce, versions that only the default settings keep expire at
- * once.
+ * outbox then releases their chunks. With automatic retention they expire sooner as the disks fill up (HISTORY.md).
  */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/base/job_copy.h"
 #include "node/files/internal.h"
+#include "node/groups/health/history.h"
 
 #define OLD_VERSIONS_GROUPS_MAX 4 /* at once */
 #define OLD_VERSIONS_WINDOW 16
@@ -22,13 +23,19 @@ struct expiry {
     bool given;
 };
 
+static void scan_all(struct files *f) {
+    for (uint32_t group = 0; group < groups_count(f->params.groups); group++) {
+        leader_task_advance(f->old_versions, group, 0);
+    }
+}
+
 /* Returns whether space is low. When it becomes so, the times of all keys are too late, and every group needs a scan.
  */
 static bool review_space(struct files *f) {
     const bool was_low = f->expires_early;
-    f->expires_early = groups_free_space_low(f->params.groups);
-    for (uint32_t group = 0; f->expires_early && !was_low && group < groups_count(f->params.groups); group++) {
-        leader_task_advance(f->old_versions, group, 0);
+    f->expires_early = history_drops_undo(f->params.groups);
+    if (f->expires_early && !was_low) {
+        scan_all(f);
     }
     return f->expires_early;
 }
@@ -50,6 +57,7 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
     out->limit = OLD_VERSIONS_PAGE;
     out->u.due.now_ms = groups_stamp_ms(f->params.groups, page->group);
     out->u.due.no_room = review_space(f);
+    out->u.due.shortened_ms = history_shortened_ms(f->params.groups);
     out->u.due.before_ms = page->deadline_ms;
     out->u.due.after = page->name;
 }
@@ -84,23 +92,42 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     out->kind = COMMAND_OLD_VERSIONS_EXPIRE;
     out->u.old_versions.first = e->first;
     out->u.old_versions.last = e->last;
-    out->u.old_versions.no_room = groups_free_space_low(f->params.groups);
+    out->u.old_versions.no_room = history_drops_undo(f->params.groups);
+    out->u.old_versions.shortened_ms = history_shortened_ms(f->params.groups);
     return true;
+}
+
+uint64_t files_undo_ms(const struct files *f, bool keeps_history) {
+    if (keeps_history) {
+        return HISTORY_MS - history_shortened_ms(f->params.groups);
+    }
+    return history_drops_undo(f->params.groups) ? 0 : HISTORY_HOUR_MS;
+}
+
+/* The times of all keys are too late now. */
+void files_history_fell(struct files *f) {
+    if (history_is_scarce(f->params.groups)) {
+        leader_task_expedite(f->old_versions, GROUPS_ROOT);
+    } else {
+        scan_all(f);
+    }
 }
 
 /* A job publishes an output by moving it. A version of the staged name would keep the content after 'rm --now' of the
  * published file. */
-enum name_removal old_versions_removal(const struct files *f, const struct name *name) {
+enum name_removal old_versions_removal(const struct files *f, const struct name *name, bool keeps_history) {
     char text[NAME_TEXT_MAX + 1];
     const size_t size = name_text(name, text);
-    if (groups_free_space_low(f->params.groups) || job_copy_of(text, size).kind == JOB_COPY_OUTPUT) {
+    if (files_undo_ms(f, keeps_history) == 0 || job_copy_of(text, size).kind == JOB_COPY_OUTPUT) {
         return REMOVAL_LOW_SPACE;
     }
     return REMOVAL_KEEPS;
 }
 
 void old_versions_announced(struct files *f, uint32_t group, const struct machine_effect *expiry) {
-    const uint64_t stamp_ms = f->expires_early ? 0 : get_u64(expiry->version.bytes);
+    const uint64_t latest_ms = groups_stamp_ms(f->params.groups, group) + files_undo_ms(f, true);
+    const uint64_t stamp_ms = f->expires_early ? 0 : MIN(get_u64(expiry->version.bytes), latest_ms);
+    history_note_ended(f->params.groups);
     if (expiry->name) {
         leader_task_note_name(f->old_versions, group, expiry->name, stamp_ms);
     } else {

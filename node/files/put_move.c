@@ -11,13 +11,15 @@ static struct command removal_of(const struct files_put *p, struct buf *data) {
         struct fs_path_request request = tree_request(FS_PATH_REMOVE, &source->name);
         request.condition = FS_IF_MATCH;
         request.match = tree_version(&source->version);
+        request.keeps_history = p->params.keeps_history;
         return tree_part(p->files, &source->name, &request, data);
     }
     return (struct command){.kind = COMMAND_NAME_RM,
+                            .keeps_history = p->params.keeps_history,
                             .u.rm = {.name = source->name,
                                      .condition = CONDITION_MATCH,
                                      .match = source->version,
-                                     .removal = old_versions_removal(p->files, &source->name),
+                                     .removal = old_versions_removal(p->files, &source->name, p->params.keeps_history),
                                      .fence = p->params.fence}};
 }
 

@@ -217,6 +217,7 @@ static int link_file(struct tree_put *t) {
     struct files_put *p = t->put;
     struct fs_path_request q = request_of(p, FS_PATH_PUT);
     q.attributes = p->attributes.are;
+    q.keeps_history = p->params.keeps_history;
     q.inode = t->inode;
     q.content = (struct space_bytes){t->fill.bytes, t->fill.size};
     if (t->inode == 0) {

@@ -15,6 +15,7 @@ void fs_free(struct fs *fs); /* Call before files_free. Accepts NULL. */
 
 /* For struct groups_hooks. */
 void fs_leader(struct fs *fs, uint32_t group, bool leading);
+void fs_history_fell(struct fs *fs); /* as the hook of the groups */
 void fs_applied(struct fs *fs, uint32_t group, const struct machine_effect *effects, size_t count);
 void fs_respond(struct fs *fs, const struct groups_response *response);
 bool fs_admits(const struct fs *fs, uint32_t group, uint64_t tree);

@@ -584,6 +584,19 @@ struct groups {
         uint32_t reading;           /* The arc whose counts are being read, or GROUPS_ROOT. */
     } marks;
 
+    /* history.c */
+    struct {
+        bool has_begun;
+        struct peer_history own;
+        uint64_t shortened_ms;   /* The swarm's. */
+        uint64_t yielding_bytes; /* Of content, in the whole swarm. */
+        uint64_t share;          /* The part of each disk that this content takes. */
+        struct recent_max {
+            uint64_t present, earlier, began_ms;
+        } lone, yields, shares; /* Of the fullest disk's time, and of the two above. */
+        uint64_t waits_until_ms, uncounted_until_ms;
+    } history;
+
     /* recoding.c */
     struct {
         struct arc_recoding *arcs;       /* Indexed by group; NULL until an arc has outdated marks. */
@@ -936,7 +949,6 @@ void serve_replica_digest(struct groups *g, struct peers_call *call, const struc
 void serve_replica_differs(struct groups *g, struct peers_call *call, const struct replica_request *req);
 
 /* disk_watchdog.c */
-bool groups_is_unfit(const struct groups *g, uint32_t node); /* Whether the node's disk is full, hung or lost. */
 
 /* roles.c */
 bool roles_places_learner(const struct groups *g, uint32_t group, uint32_t node);
@@ -966,6 +978,8 @@ bool reconcile_goes_on(const struct replica *r, struct member_domain without);
 bool replica_caught_up(const struct raft_status *status, uint64_t id);
 
 /* balance.c: moves leadership toward the placement */
+/* A witness or a learner has every arc whatever its capacity, so its disk is no reason to give up old versions. */
+bool balance_limits_space(const struct groups *g, uint32_t node);
 void balance_fire(struct timer *timer);
 /* Makes a leader with a full disk transfer its leadership as soon as another voter is ready. Returns false if the disk
  * is not full, no voter has caught up, or no majority has space for a command with these traits. */

@@ -134,10 +134,10 @@ int machine_layout_get(struct txn *txn, const struct row_key *partition, struct 
 
 /* undo.c: keeps a version for undo. `row` is its value in NAMES, and `head` points into it. */
 int machine_old_versions_add(struct apply_context *context, const struct name *name, struct slice row,
-                             const struct name_head *head, struct bucket_partition *partition);
+                             const struct name_head *head, bool keeps_history, struct bucket_partition *partition);
 /* Emits EFFECT_EXPIRY, for any name. Every command that can make a version expire earlier must call this. */
 int machine_old_versions_announce(struct apply_context *context, uint64_t expires_ms);
-/* Checks whether the name has an undo version that has not expired. */
+/* Checks whether the name has an undo version that has not expired, counting only the first hour of history. */
 int machine_old_versions_holds(struct apply_context *context, const struct name *file,
                                const struct bucket_partition *partition, bool *ret_holds);
 /* These delete an undo version. The first releases its chunks; the second passes the row and its chunks to the
@@ -146,11 +146,12 @@ int machine_old_versions_forget(struct apply_context *context, const struct name
                                 struct bucket_partition *partition);
 int machine_old_versions_take(struct apply_context *context, const struct name *name, const struct row_key *key,
                               struct bucket_partition *partition, struct buf *ret_row);
-/* machine_old_versions_clear deletes all undo versions of a name. Call machine_old_versions_check before the command's
+/* machine_old_versions_clear deletes the undo versions of a name. Call machine_old_versions_check before the command's
  * first write, to find corrupt rows in time. */
-int machine_old_versions_check(struct apply_context *context, const struct name *name,
+enum undo_clearing { CLEAR_ALL, CLEAR_UNTIL_HISTORY };
+int machine_old_versions_check(struct apply_context *context, const struct name *name, enum undo_clearing clearing,
                                struct bucket_partition *partition);
-int machine_old_versions_clear(struct apply_context *context, const struct name *name,
+int machine_old_versions_clear(struct apply_context *context, const struct name *name, enum undo_clearing clearing,
                                struct bucket_partition *partition);
 
 /* version_remove.c: NAME_RM with a version. */

@@ -39,6 +39,7 @@
 #define VERSION_ABORTED_MS ((uint64_t)72 * 3600 * 1000)
 #define OLD_VERSIONS_SCAN_MAX 4096 /* Rows that one command or query scans for expired versions. */
 #define UNDO_BRIEF_MS 5000         /* A version replaced within this time is not kept for undo if an older one is. */
+#define HISTORY_BRIEF_MS 1000      /* The same for a command with `keeps_history`. */
 /* A multipart upload without a new part for this long is aborted. */
 #define UPLOAD_IDLE_MS ((uint64_t)7 * 24 * 3600 * 1000)
 #define UPLOAD_RESULT_MS ((uint64_t)24 * 3600 * 1000) /* A completion can be retried for this long. */
@@ -76,7 +77,7 @@ enum name_condition { CONDITION_ANY, CONDITION_ABSENT, CONDITION_MATCH };
 enum name_removal {
     REMOVAL_KEEPS,     /* Keep the version for undo, as the bucket's settings allow. */
     REMOVAL_NOW,       /* Purge the version, and all old versions of the name. */
-    REMOVAL_LOW_SPACE, /* Space is low: keep undo versions only if the bucket's settings request them. */
+    REMOVAL_LOW_SPACE, /* Space is low: with automatic retention, keep only the history that the name has already. */
     REMOVAL_MOVED      /* Keep only the older versions; release 0.1.0 logged this for a move. */
 };
 
@@ -189,6 +190,7 @@ struct command {
     uint64_t client, seq, ack_below;
     enum command_kind kind;
     bool counts_return; /* NAME_RESTORE, NAME_RM and OLD_VERSION_DROP: see SYSTEM_RETURN_STEP */
+    bool keeps_history; /* NAME_PUT, NAME_RM and NAME_RESTORE: the version that it ends becomes history. */
     union {
         struct {
             struct name name;
@@ -237,6 +239,7 @@ struct command {
             struct version version; /* Zeros select the current version. */
             bool as_object;
             struct attributes_update change;
+            bool may_be_undo; /* The version may be one that is kept only for undo. */
         } update;
         struct {
             struct name name;
@@ -266,7 +269,8 @@ struct command {
         } version;
         struct {
             struct name first, last; /* In table order. */
-            bool no_room;            /* Space is low: expire all undo versions of buckets with default settings. */
+            bool no_room;            /* Space is low: with automatic retention, only history stays. */
+            uint64_t shortened_ms;   /* History stays for this much less than HISTORY_MS. */
         } old_versions;
         struct {
             struct name bucket; /* Its key is unused. */
@@ -293,10 +297,11 @@ struct command {
         struct {
             struct name name; /* See fs_name_of. */
             struct fs_request request;
-            bool starts_history; /* false only in entries from before protocol 11 */
-            bool has_records;    /* false only in entries from before protocol 12 */
-            bool is_part;        /* of a cross-group transaction */
-            bool saves_space;    /* A rollback takes small steps, and shares its rows. */
+            bool starts_history;   /* false only in entries from before protocol 11 */
+            bool has_records;      /* false only in entries from before protocol 12 */
+            bool is_part;          /* of a cross-group transaction */
+            bool saves_space;      /* A rollback takes small steps, and shares its rows. */
+            uint64_t shortened_ms; /* FS_REAP: as in OLD_VERSIONS_EXPIRE. */
         } fs;
         struct {
             enum leases_verdict verdict;
@@ -532,9 +537,10 @@ struct query {
     union {
         struct {
             struct name after;
-            uint64_t now_ms;    /* The group's current stamp. */
-            bool no_room;       /* As in OLD_VERSIONS_EXPIRE. */
-            uint64_t before_ms; /* EXPIRED also lists the names that expire before it. Only for a local replica. */
+            uint64_t now_ms;       /* The group's current stamp. */
+            bool no_room;          /* As in OLD_VERSIONS_EXPIRE. */
+            uint64_t shortened_ms; /* Likewise. Only for a local replica. */
+            uint64_t before_ms;    /* EXPIRED also lists the names that expire before it. Only for a local replica. */
         } due; /* EXPIRED, UPLOADS_EXPIRED, FS_DUE. It is first because it is the largest, so {0} clears all of `u`. */
         struct version version; /* VERSION, OBJECT */
         uint8_t operation;      /* PUT_GUARD: enum bucket_operation */
@@ -621,6 +627,7 @@ struct name_row {
     uint32_t chunk_count;
     struct chunk_ref *chunks; /* Points into the caller's array. */
     struct attributes attributes;
+    bool is_history; /* An undo version that a command with `keeps_history` has ended. */
 };
 void name_row_encode(const struct name_row *row, struct buf *out);
 int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out);
@@ -647,6 +654,7 @@ struct list_entry {
     struct digest digest;
     struct attributes attributes; /* Without the user's attributes. */
     uint64_t ended_ms;            /* QUERY_VERSION_TIMES: the wall time of its replacement or removal. Otherwise 0. */
+    bool is_history;              /* QUERY_VERSION_TIMES: it is history, and its bucket has automatic retention. */
     enum entry_kind kind;         /* A folder has only a key; ENTRY_RESUME has a key, a version and a part. */
     uint32_t part;
     const uint8_t *content; /* QUERY_CONTENTS: `size` bytes, or NULL. With them, the attributes are complete. */

@@ -43,8 +43,9 @@ static const struct field list_fields[] = {F_WHOLE(key_codec),
                                            F_FIXED(struct list_entry, digest),
                                            F_STRUCT(struct list_entry, attributes, attributes_schema),
                                            F_UINT(struct list_entry, ended_ms),
-                                           F_STRUCT(struct list_entry, attributes.system, system_schema)};
-static const struct schema list_schema = {SCHEMA(struct list_entry, list_fields), .later = 2};
+                                           F_STRUCT(struct list_entry, attributes.system, system_schema),
+                                           F_BOOL(struct list_entry, is_history)};
+static const struct schema list_schema = {SCHEMA(struct list_entry, list_fields), .later = 3};
 
 static const struct field old_versions_fields[] = {F_OWN(struct old_version_row, name, field_any_name),
                                                    F_BOOL(struct old_version_row, over),

@@ -614,10 +614,13 @@ static const struct field old_versions_fields[] = {F_OWN(request, name, field_pr
 static const struct field expired_fields[] = {F_UINT(request, limit), F_UINT(request, u.due.now_ms),
                                               F_BOOL(request, u.due.no_room), F_BOOL(request, from_start),
                                               F_WHOLE(last_name_codec)};
-static const struct field expired_names_fields[] = {F_UINT(request, limit),         F_UINT(request, u.due.now_ms),
-                                                    F_BOOL(request, u.due.no_room), F_BOOL(request, from_start),
-                                                    F_WHOLE(last_name_codec),       F_UINT(request, u.due.before_ms),
-                                                    F_BOOL(request, is_single)};
+static const struct field expired_names_fields[] = {
+    F_UINT(request, limit),      F_UINT(request, u.due.now_ms),      F_BOOL(request, u.due.no_room),
+    F_BOOL(request, from_start), F_WHOLE(last_name_codec),           F_UINT(request, u.due.before_ms),
+    F_BOOL(request, is_single),  F_UINT(request, u.due.shortened_ms)};
+static const struct field fs_due_fields[] = {F_UINT(request, limit),         F_UINT(request, u.due.now_ms),
+                                             F_BOOL(request, u.due.no_room), F_BOOL(request, from_start),
+                                             F_WHOLE(last_name_codec),       F_UINT(request, u.due.shortened_ms)};
 static const struct field bucket_fields[] = {F_OWN(request, name, field_bucket), F_UINT(request, partition)};
 static const struct field buckets_fields[] = {F_UINT(request, limit), F_BOOL(request, from_start),
                                               F_WHOLE(last_bucket_codec)};
@@ -760,7 +763,7 @@ static const struct query_row rows[QUERY_KINDS] = {
                       .is_flat = true},
     [QUERY_OLD_VERSIONS] = {BY_LEASE, NO_WAIT, FIELDS(old_versions_fields), partition_valid, partition_belongs,
                             PAGE(fill_old_versions, LIST_ENTRIES_MAX), .reads_heads = true, .is_flat = true},
-    [QUERY_EXPIRED] = {BY_LEASE, NO_WAIT, LATER_FIELDS(expired_names_fields, 2), place_valid, expired_belong,
+    [QUERY_EXPIRED] = {BY_LEASE, NO_WAIT, LATER_FIELDS(expired_names_fields, 3), place_valid, expired_belong,
                        PAGE(fill_expired, LIST_ENTRIES_MAX)},
     [QUERY_BUCKET] = {BY_LEASE, FOR_BUCKET, FIELDS(bucket_fields), partition_valid, partition_belongs,
                       PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
@@ -801,7 +804,7 @@ static const struct query_row rows[QUERY_KINDS] = {
                          .response = response_of_fs},
     [QUERY_FS_POLL] = {BY_QUORUM, NO_WAIT, LATER_FIELDS(fs_poll_fields, 1), renew_valid, renew_belongs,
                        .response = leases_left},
-    [QUERY_FS_DUE] = {BY_LEASE, NO_WAIT, FIELDS(expired_fields), NULL, expired_belong,
+    [QUERY_FS_DUE] = {BY_LEASE, NO_WAIT, LATER_FIELDS(fs_due_fields, 1), NULL, expired_belong,
                       PAGE(fill_fs_due, BUCKETS_PAGE_MAX)},
     [QUERY_VERSION_TIMES] = {BY_LEASE, NO_WAIT, FIELDS(old_versions_fields), partition_valid, partition_belongs,
                              PAGE(fill_old_versions, LIST_ENTRIES_MAX), .reads_heads = true, .is_flat = true},

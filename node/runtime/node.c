@@ -345,7 +345,14 @@ static void on_removed(void *ctx, uint32_t group) {
     struct node *n = ctx;
     chunks_removed(n->chunks, group);
     spaces_removed(n->spaces, group);
+    files_leader(n->files, group, false);
     fs_leader(n->fs, group, false);
+}
+
+static void on_history_fell(void *ctx) {
+    struct node *n = ctx;
+    files_history_fell(n->files);
+    fs_history_fell(n->fs);
 }
 
 static void on_leader(void *ctx, uint32_t group, bool leading) {
@@ -584,6 +591,7 @@ static int make_parts(struct node *n) {
                                              .installed = on_installed,
                                              .removed = on_removed,
                                              .leader = on_leader,
+                                             .history_fell = on_history_fell,
                                              .must_decode = on_must_decode,
                                              .complete = on_complete,
                                              .missing_chunks = on_missing_chunks,

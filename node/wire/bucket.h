@@ -2,6 +2,7 @@
 #ifndef SHOAL_BUCKET_H
 #define SHOAL_BUCKET_H
 
+#include "node/base/history.h"
 #include "node/wire/bucket_kind.h"
 
 #define BUCKET_VERSIONS_MAX 100 /* old versions of one name */
@@ -13,8 +14,13 @@ struct bucket_settings {
     uint64_t names_max;  /* quota of files; 0: none */
     uint64_t bytes_max;  /* quota of bytes; 0: none */
 };
-#define BUCKET_SETTINGS_DEFAULT ((struct bucket_settings){.versions = 1, .lasts_ms = (uint64_t)3600 * 1000})
+#define BUCKET_SETTINGS_DEFAULT ((struct bucket_settings){.versions = 1, .lasts_ms = HISTORY_HOUR_MS})
 extern const struct schema bucket_settings_schema;
+/* The retention of the defaults means "automatic"; see node/files/HISTORY.md. Any other is obeyed exactly. */
+static inline bool bucket_is_automatic(const struct bucket_settings *settings) {
+    const struct bucket_settings usual = BUCKET_SETTINGS_DEFAULT;
+    return settings->versions == usual.versions && settings->lasts_ms == usual.lasts_ms;
+}
 
 enum storage_class { STORAGE_REPLICATED, STORAGE_CODED };
 enum compression { COMPRESSION_NONE, COMPRESSION_ZSTD };

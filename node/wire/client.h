@@ -109,7 +109,7 @@
     X(TIMES_LIST, NOTHING, "as LIST; ended_ms is 0 for a current version", FIELDS(list),                               \
       ROWS(timed_entry, CLIENT_LIST_MAX))                                                                              \
     X(MULTIPLEX, RESULT, "precedes the requests of a connection (multiplex.h)", FIELDS(multiplex), .later = 1)         \
-    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 7)                                      \
+    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 8)                                      \
     X(SELECT, NOTHING, "the following frames belong to this request", FIELDS(select))                                  \
     X(CANCEL, NOTHING, "the client abandons a request", FIELDS(select))                                                \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request", FIELDS(credit))                      \
@@ -640,6 +640,7 @@ struct client_entry {
     uint8_t digest[32];
     struct attributes attributes; /* without the user metadata */
     uint64_t ended_ms;            /* TIMES_LIST only: when an old version was replaced or removed, since 1970 */
+    bool is_history;              /* likewise: it has the automatic time of history */
     enum entry_kind kind;         /* ENTRIES_REPLY only, as are the next */
     uint32_t part;
     bool has_content; /* the attributes are then complete too */
@@ -654,6 +655,9 @@ struct client_bucket {
     uint64_t past, past_bytes; /* number and size of the old versions */
     struct bucket_record record;
     uint64_t retained; /* those of `past` that versioning keeps */
+    /* With automatic retention: how much less than its usual time a version stays that this client ends now. */
+    uint64_t shortened_ms;
+    bool keeps_history; /* that usual time is HISTORY_MS */
 };
 
 struct client_space {

@@ -125,8 +125,9 @@ static const struct field timed_entry_fields[] = {F_TEXT(struct client_entry, na
                                                   F_FIXED(struct client_entry, digest),
                                                   F_PART(struct client_entry, attributes, attributes_schema),
                                                   F_UINT(struct client_entry, ended_ms),
-                                                  F_STRUCT(struct client_entry, attributes.system, system_schema)};
-static const struct schema timed_entry_schema = {SCHEMA(struct client_entry, timed_entry_fields), .later = 1};
+                                                  F_STRUCT(struct client_entry, attributes.system, system_schema),
+                                                  F_BOOL(struct client_entry, is_history)};
+static const struct schema timed_entry_schema = {SCHEMA(struct client_entry, timed_entry_fields), .later = 2};
 
 static bool entries_valid(const void *value) {
     const message *m = value;
@@ -203,8 +204,10 @@ static const struct field bucket_fields[] = {F_TEXT(struct client_bucket, name, 
                                              F_UINT(struct client_bucket, past),
                                              F_UINT(struct client_bucket, past_bytes),
                                              F_STRUCT(struct client_bucket, record, bucket_record_schema),
-                                             F_UINT(struct client_bucket, retained)};
-static const struct schema bucket_schema = {SCHEMA(struct client_bucket, bucket_fields), .later = 2};
+                                             F_UINT(struct client_bucket, retained),
+                                             F_UINT(struct client_bucket, shortened_ms),
+                                             F_BOOL(struct client_bucket, keeps_history)};
+static const struct schema bucket_schema = {SCHEMA(struct client_bucket, bucket_fields), .later = 4};
 
 static bool stat_reply_valid(const void *value) {
     const message *m = value;
@@ -490,12 +493,14 @@ static const struct field lost_reply_fields[] = {F_BOOL(message, u.list.more), F
 
 static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session),
                                                 F_FIXED(message, u.multiplex.acts_for)};
-static const struct field open_fields[] = {F_NONZERO(message, u.open.id),      F_UINT(message, u.open.window),
-                                           F_UINT(message, u.open.key),        F_UINT(message, u.open.floor),
-                                           F_BOOL(message, u.open.retry),      F_BOOL(message, u.open.accepts_chunks),
-                                           F_BOOL(message, u.open.plain_only), F_UINT(message, u.open.protocol),
-                                           F_BOOL(message, u.open.as_stored),  F_BOOL(message, u.open.trusts_checksums),
-                                           F_BOOL(message, u.open.stale),      F_BOOL(message, u.open.skips_corrupt)};
+static const struct field open_fields[] = {
+    F_NONZERO(message, u.open.id),        F_UINT(message, u.open.window),
+    F_UINT(message, u.open.key),          F_UINT(message, u.open.floor),
+    F_BOOL(message, u.open.retry),        F_BOOL(message, u.open.accepts_chunks),
+    F_BOOL(message, u.open.plain_only),   F_UINT(message, u.open.protocol),
+    F_BOOL(message, u.open.as_stored),    F_BOOL(message, u.open.trusts_checksums),
+    F_BOOL(message, u.open.stale),        F_BOOL(message, u.open.skips_corrupt),
+    F_BOOL(message, u.open.keeps_history)};
 static const struct field swarm_id_fields[] = {F_FIXED(message, u.swarm_id)};
 static const struct field stop_notice_fields[] = {F_BOOL(message, u.is_stopping)};
 static const struct field stale_age_fields[] = {F_UINT(message, u.stale.age_ms)};

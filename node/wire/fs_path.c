@@ -21,8 +21,10 @@ static const struct field request_fields[] = {
     F_DATA(struct fs_path_request, content, FS_PATCH_BYTES),
     F_STRUCT(struct fs_path_request, filter, key_filter_schema),
     F_RANGE(struct fs_path_request, limit, 0, LISTING_PAGE_MAX),
-    F_BOOL(struct fs_path_request, has_records)};
-const struct schema fs_path_request_schema = {SCHEMA(struct fs_path_request, request_fields), .later = 1};
+    F_BOOL(struct fs_path_request, has_records),
+    F_BOOL(struct fs_path_request, keeps_history),
+    F_BOOL(struct fs_path_request, may_be_undo)};
+const struct schema fs_path_request_schema = {SCHEMA(struct fs_path_request, request_fields), .later = 3};
 
 static const struct field object_fields[] = {F_DATA(struct fs_object, key, NAME_KEY_MAX),
                                              F_RANGE(struct fs_object, kind, 0, ENTRY_FOLDER),

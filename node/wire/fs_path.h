@@ -49,7 +49,9 @@ struct fs_path_request {
     struct space_bytes content;
     struct key_filter filter;
     uint32_t limit;
-    bool has_records; /* of a query: as in struct command */
+    bool has_records;   /* of a query: as in struct command */
+    bool keeps_history; /* of a change: likewise */
+    bool may_be_undo;   /* of FS_PATH_UPDATE: likewise */
 };
 extern const struct schema fs_path_request_schema;
 

@@ -41,6 +41,9 @@
  * A PUT with `protects_sse` fails if it would replace an SSE object with plain text. The RESULT of any PUT warns of
  * plain text in a bucket that encrypts by default.
  *
+ * A client that acts for a person sets `keeps_history`; see node/files/HISTORY.md. It leaves that out for a node below
+ * SOCKET_HISTORY, and a node sends no such client the fields about history.
+ *
  * A node stops in two phases (I24), and so does one at the end of its drain. A refused request has had no effect.
  * - Finishing: it waits for the requests in progress, and takes new ones. It refuses only large uploads with a `key`.
  * - Closing: it waits briefly for those new ones, and refuses all others but renewals and reads of the swarm's status.
@@ -87,6 +90,7 @@ struct multiplex_open {
     bool trusts_checksums;
     bool stale;
     bool skips_corrupt; /* leave out the rows that are corrupt on all replicas */
+    bool keeps_history;
 };
 
 struct client_message;

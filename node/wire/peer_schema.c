@@ -6,6 +6,7 @@
 #include "dht/placement.h"
 #include "dht/ring.h"
 #include "node/base/chunk_header.h"
+#include "node/base/history.h"
 #include "node/wire/fields.h"
 #include "node/wire/peer.h"
 
@@ -68,6 +69,11 @@ static const struct field coded_fields[] = {F_UINT(struct peer_coded, replicas),
                                             F_UINT(struct peer_coded, bytes[3]), F_UINT(struct peer_coded, bytes[4])};
 static const struct schema coded_schema = {SCHEMA(struct peer_coded, coded_fields)};
 
+static const struct field history_fields[] = {
+    F_RANGE(struct peer_history, shortened_ms, 0, HISTORY_MS), F_UINT(struct peer_history, yielding_bytes),
+    F_UINT(struct peer_history, kept_bytes), F_BOOL(struct peer_history, has_waiting_put)};
+static const struct schema history_schema = {SCHEMA(struct peer_history, history_fields)};
+
 static const struct field ping_fields[] = {
     F_UINT(struct peer_ping, epoch),
     F_UINT(struct peer_ping, incarnation),
@@ -95,13 +101,15 @@ static const struct field ping_fields[] = {
     F_UINT(struct peer_ping, lag_s),
     F_RANGE(struct peer_ping, recovered_ms, 0, PEER_SYNC_MS_MAX),
     F_STRUCT(struct peer_ping, coded, coded_schema),
+    F_STRUCT(struct peer_ping, history, history_schema),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 12};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 13};
 
 static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
                                             F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1),
-                                            F_STRUCT(struct peer_usage, coded, coded_schema)};
-const struct schema peer_usage_schema = {SCHEMA(struct peer_usage, usage_fields), .later = 1};
+                                            F_STRUCT(struct peer_usage, coded, coded_schema),
+                                            F_STRUCT(struct peer_usage, history, history_schema)};
+const struct schema peer_usage_schema = {SCHEMA(struct peer_usage, usage_fields), .later = 2};
 
 static const struct field request_fields[] = {F_UINT(struct peer_request, id),
                                               F_RANGE(struct peer_request, op, 0, PEER_OPS - 1),

@@ -219,6 +219,7 @@ void *client_op_new(struct client *client, struct client_op *parent, const struc
                              .client = client,
                              .parent = parent,
                              .is_gated = parent && parent->is_gated,
+                             .keeps_history = parent ? parent->keeps_history : client->keeps_history,
                              .timer.fire = timer_fired,
                              .deadline.fire = deadline_passed};
 

@@ -37,9 +37,10 @@ struct client_op {
     struct client *client;
     struct client_op *parent;
     char *error;
-    char *warning; /* only without a parent: the first one from a node, or NULL */
-    bool changes;  /* it has sent a request that may change the swarm */
-    bool is_gated; /* it or an ancestor has compared the local key with the bucket's (gate.c) */
+    char *warning;      /* only without a parent: the first one from a node, or NULL */
+    bool changes;       /* it has sent a request that may change the swarm */
+    bool keeps_history; /* as the client did when the caller started the operation */
+    bool is_gated;      /* it or an ancestor has compared the local key with the bucket's (gate.c) */
     bool detached, undoes, runnable, ready;
     struct timer timer, deadline;
     LIST_HEAD(, client_op) children;

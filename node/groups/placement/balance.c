@@ -41,8 +41,7 @@ static bool is_full(const struct groups *g, uint32_t node) {
     return ping && ping->disk == DISK_FULL;
 }
 
-/* A witness or a learner has every arc whatever its capacity, so its disk is no reason to give up old versions. */
-static bool limits_space(const struct groups *g, uint32_t node) {
+bool balance_limits_space(const struct groups *g, uint32_t node) {
     return groups_member_role(g, node) != MEMBER_WITNESS && !roles_places_learner(g, GROUPS_ROOT, node);
 }
 
@@ -50,11 +49,11 @@ bool groups_free_space_low(const struct groups *g) {
     unsigned full = 0;
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
         const uint32_t node = members_at(g->members, i)->node;
-        if (is_full(g, node) && limits_space(g, node)) {
+        if (is_full(g, node) && balance_limits_space(g, node)) {
             full++;
         }
     }
-    return (disk_space_low(g->params.disk) && limits_space(g, g->self)) || full >= SCARCE_REPORTS;
+    return (disk_space_low(g->params.disk) && balance_limits_space(g, g->self)) || full >= SCARCE_REPORTS;
 }
 
 /* Returns whether the replica is a voter on another node that is reachable and eligible to lead. */

@@ -83,20 +83,20 @@ int current_discard(struct apply_context *context, const struct name *name, cons
 }
 
 int current_retire(struct apply_context *context, const struct name *name, const struct current *now,
-                   struct bucket_partition *partition) {
+                   bool keeps_history, struct bucket_partition *partition) {
     if (current_is_retained(now, partition)) {
         return current_retain(context, name, now, partition);
     }
     if (!uncount(now, partition)) {
         return 0;
     }
-    return machine_old_versions_add(context, name, now->row, &now->head, partition);
+    return machine_old_versions_add(context, name, now->row, &now->head, keeps_history, partition);
 }
 
 int current_drop(struct apply_context *context, const struct name *name, const struct current *now, bool all,
                  struct bucket_partition *partition) {
     if (all) {
-        TRY(machine_old_versions_check(context, name, partition));
+        TRY(machine_old_versions_check(context, name, CLEAR_UNTIL_HISTORY, partition));
     }
     if (current_is_retained(now, partition)) {
         TRY(current_retain(context, name, now, partition));
@@ -104,25 +104,26 @@ int current_drop(struct apply_context *context, const struct name *name, const s
         TRY(current_discard(context, name, now, partition));
     }
     if (all) {
-        TRY(machine_old_versions_clear(context, name, partition));
+        TRY(machine_old_versions_clear(context, name, CLEAR_UNTIL_HISTORY, partition));
     }
     return 0;
 }
 
-/* With default settings, a short-lived version is not kept if an older undo version exists. For a file that is
+/* With automatic retention, a short-lived version is not kept if an older undo version exists. For a file that is
  * rewritten rapidly, the version from before the burst is the more useful one. */
 int current_replace(struct apply_context *context, const struct name *name, const struct current *now,
-                    struct bucket_partition *partition) {
+                    bool keeps_history, struct bucket_partition *partition) {
     const uint64_t modified_ms = now->head.modified_ms;
-    const bool is_brief = context->wall_ms >= modified_ms && context->wall_ms - modified_ms < UNDO_BRIEF_MS;
+    const uint64_t brief_ms = keeps_history ? HISTORY_BRIEF_MS : UNDO_BRIEF_MS;
+    const bool is_brief = context->wall_ms >= modified_ms && context->wall_ms - modified_ms < brief_ms;
     bool keeps_older = false;
-    if (now->exists && is_brief && !undo_is_configured(&partition->value.settings)) {
+    if (now->exists && is_brief && bucket_is_automatic(&partition->value.settings)) {
         TRY(machine_old_versions_holds(context, name, partition, &keeps_older));
     }
     if (keeps_older) {
         return current_drop(context, name, now, false, partition);
     }
-    return current_retire(context, name, now, partition);
+    return current_retire(context, name, now, keeps_history, partition);
 }
 
 int current_set(struct apply_context *context, const struct command *command, const struct name *name,
@@ -132,6 +133,7 @@ int current_set(struct apply_context *context, const struct command *command, co
     struct row_key key;
     CHECK(name_head_decode((struct slice){row->bytes, row->size}, &head) == 0);
     head.attributes.system.flags |= flags;
+    head.is_history = false;
     if (command->counts_return) {
         /* Round up to the next multiple of the step, so that the revision shows that this version has returned. */
         head.attributes.system.revision = (head.attributes.system.revision | (SYSTEM_RETURN_STEP - 1)) + 1;

@@ -23,11 +23,11 @@ bool current_is_retained(const struct current *now, const struct bucket_partitio
 /* Each of these ends the version, if there is one, and updates the counts in `partition`. The caller then replaces or
  * deletes the row. The first three never discard a version that versioning retains. */
 int current_retire(struct apply_context *context, const struct name *name, const struct current *now,
-                   struct bucket_partition *partition);
+                   bool keeps_history, struct bucket_partition *partition);
 /* Like current_retire, but a short-lived version does not displace an older undo version. */
 int current_replace(struct apply_context *context, const struct name *name, const struct current *now,
-                    struct bucket_partition *partition);
-/* Does not keep the version for undo. With `all`, also deletes the name's other undo versions. */
+                    bool keeps_history, struct bucket_partition *partition);
+/* Does not keep the version for undo. With `all`, also deletes the name's other undo versions, but no history. */
 int current_drop(struct apply_context *context, const struct name *name, const struct current *now, bool all,
                  struct bucket_partition *partition);
 int current_retain(struct apply_context *context, const struct name *name, const struct current *now,

@@ -208,7 +208,7 @@ static int store_version(struct name_put *put, const struct system_part *system,
     struct row_key key;
     CHECK(result->status == 0 && context->phase != APPLY_PREPARE);
     TRY(retained_find_replaced(context, name, partition, &null));
-    TRY(current_replace(context, name, &put->now, partition));
+    TRY(current_replace(context, name, &put->now, command->keeps_history, partition));
     if (null.exists) {
         TRY(retained_drop(context, name, &null, partition));
     }
@@ -347,6 +347,7 @@ static const struct command_optional put_later_fields[] = {
     {F_STRUCT(struct command, u.put.attributes.system, system_schema), NULL},
     {F_STRUCT(struct command, u.put.completes, completion_schema), completes_upload},
     {F_BOOL(struct command, u.put.needs_key), NULL},
+    {F_BOOL(struct command, keeps_history), NULL},
     COMMAND_LATER_END};
 
 static uint64_t put_since_ms(const struct command *command) {

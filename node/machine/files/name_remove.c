@@ -62,13 +62,13 @@ static int refuse_rm(struct apply_context *context, const struct command *comman
 static int purge(struct apply_context *context, const struct name *name, const struct current *now,
                  struct bucket_partition *partition) {
     const uint64_t retained = partition->value.count.retained;
-    TRY(machine_old_versions_check(context, name, partition));
+    TRY(machine_old_versions_check(context, name, CLEAR_ALL, partition));
     TRY(current_discard(context, name, now, partition));
     TRY(retained_drop_all(context, name, partition));
     if (now->exists || partition->value.count.retained != retained) { /* Feeds ignore undo versions. */
         TRY(feed_add_removal(context, name, FEED_REMOVED, &now->head.version, false, partition));
     }
-    return machine_old_versions_clear(context, name, partition);
+    return machine_old_versions_clear(context, name, CLEAR_ALL, partition);
 }
 
 /* A locked version refuses the whole purge, but a step would find it only after earlier ones have dropped others. */
@@ -97,7 +97,7 @@ static int remove_current(struct apply_context *context, const struct command *c
     const struct name *name = &command->u.rm.name;
     const bool is_versioned = partition->value.record.versioning == VERSIONING_ENABLED;
     const bool marks = adds_marker(command, now, partition);
-    const bool all = command->u.rm.removal == REMOVAL_LOW_SPACE && !undo_is_configured(&partition->value.settings);
+    const bool all = command->u.rm.removal == REMOVAL_LOW_SPACE && bucket_is_automatic(&partition->value.settings);
     struct retained null;
     struct version marker;
     CHECK(now->exists || marks);
@@ -106,7 +106,7 @@ static int remove_current(struct apply_context *context, const struct command *c
     if (all || command->u.rm.removal == REMOVAL_MOVED) {
         TRY(current_drop(context, name, now, all, partition));
     } else {
-        TRY(current_retire(context, name, now, partition));
+        TRY(current_retire(context, name, now, command->keeps_history, partition));
     }
     if (null.exists) {
         TRY(retained_drop(context, name, &null, partition));
@@ -214,6 +214,7 @@ static const struct command_optional removal_later_fields[] = {
     {{.name = "object", .type = FIELD_STRUCT, .schema = &object_removal_schema}, NULL},
     {F_BOOL(struct command, counts_return), NULL},
     {F_BOOL(struct command, u.rm.in_steps), NULL},
+    {F_BOOL(struct command, keeps_history), NULL},
     COMMAND_LATER_END};
 
 const struct command_row command_name_rm = {

@@ -15,7 +15,7 @@ static int restore_undo(struct apply_context *context, const struct command *com
     TRY(retained_find_replaced(context, name, partition, &null));
     TRY(machine_old_versions_take(context, name, undo, partition, row));
     TRY(current_get(context, name, &key, &now));
-    TRY(current_retire(context, name, &now, partition));
+    TRY(current_retire(context, name, &now, command->keeps_history, partition));
     if (null.exists) {
         TRY(retained_drop(context, name, &null, partition));
     }
@@ -120,8 +120,8 @@ static void claim_version(const struct command *command, struct claims *out) {
     claims_name(&command->u.version.name, true, out);
 }
 
-static const struct command_optional restore_later_fields[] = {{F_BOOL(struct command, counts_return), NULL},
-                                                               COMMAND_LATER_END};
+static const struct command_optional restore_later_fields[] = {
+    {F_BOOL(struct command, counts_return), NULL}, {F_BOOL(struct command, keeps_history), NULL}, COMMAND_LATER_END};
 const struct command_row command_name_restore = {COMMAND_FIELDS(restore_fields),     .later = restore_later_fields,
                                                  .belongs = command_version_belongs, .apply = name_restore,
                                                  .traits = COMMAND_KEEPS_BYTES,      .claims = claim_version};

@@ -1,4 +1,4 @@
-/* Changes the attributes, the system part or the lock of a current or retained version. Its id and date stay. */
+/* Changes the attributes, the system part or the lock of a version. Its id and date stay. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/files/current_internal.h"
@@ -10,9 +10,10 @@ struct updated_row {
     struct name_head head;
 };
 
-/* Finds the version among the current and the retained ones. A delete marker counts as ERR_NOT_FOUND. */
-static int find_row(struct apply_context *context, const struct name *name, const struct version *version,
-                    struct updated_row *out) {
+/* A delete marker counts as ERR_NOT_FOUND. */
+static int find_row(struct apply_context *context, const struct command *command, struct updated_row *out) {
+    const struct name *name = &command->u.update.name;
+    const struct version *version = &command->u.update.version;
     struct current now;
     struct slice value;
     TRY(current_get(context, name, &out->key, &now));
@@ -26,7 +27,11 @@ static int find_row(struct apply_context *context, const struct name *name, cons
     }
 
     out->table = TABLE_OLD_VERSIONS;
-    TRY(machine_retained_find(context->txn, name, version, &out->key));
+    int rc = machine_retained_find(context->txn, name, version, &out->key);
+    if (rc == ERR_NOT_FOUND && command->u.update.may_be_undo) {
+        rc = machine_undo_find(context->txn, name, version, &out->key);
+    }
+    TRY(rc);
     TRY(name_head_get(context->txn, TABLE_OLD_VERSIONS, row_key_slice(&out->key), &value, &out->head));
     if (out->head.attributes.system.flags & SYSTEM_MARKER) {
         return ERR_NOT_FOUND;
@@ -90,7 +95,7 @@ static int name_update(struct apply_context *context, const struct command *comm
         return 0;
     }
 
-    const int rc = find_row(context, name, &command->u.update.version, &row);
+    const int rc = find_row(context, command, &row);
     if (rc == ERR_NOT_FOUND) {
         result->status = rc;
         return 0;
@@ -129,6 +134,8 @@ static int name_update(struct apply_context *context, const struct command *comm
 static const struct field update_fields[] = {
     F_OWN(struct command, u.update.name, field_name), F_FIXED(struct command, u.update.version),
     F_BOOL(struct command, u.update.as_object), F_STRUCT(struct command, u.update.change, attributes_update_schema)};
+static const struct command_optional update_later_fields[] = {{F_BOOL(struct command, u.update.may_be_undo), NULL},
+                                                              COMMAND_LATER_END};
 
 static bool update_belongs(const struct machine_arc *arc, const struct command *command) {
     return machine_arc_holds(arc, name_position(&command->u.update.name));
@@ -143,6 +150,6 @@ static void claim_update(const struct command *command, struct claims *out) {
     claims_name(&command->u.update.name, true, out);
 }
 
-const struct command_row command_name_update = {COMMAND_FIELDS(update_fields), .belongs = update_belongs,
-                                                .apply = name_update, .adds_bytes = update_adds_bytes,
-                                                .claims = claim_update};
+const struct command_row command_name_update = {COMMAND_FIELDS(update_fields),   .later = update_later_fields,
+                                                .belongs = update_belongs,       .apply = name_update,
+                                                .adds_bytes = update_adds_bytes, .claims = claim_update};

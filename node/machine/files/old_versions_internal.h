@@ -6,18 +6,21 @@
 
 /* Settings for a bucket whose row is corrupt. They keep as much as possible until an operator sets them again. */
 extern const struct bucket_settings undo_settings_if_corrupt;
-/* Returns whether the bucket's undo settings differ from the defaults. */
-bool undo_is_configured(const struct bucket_settings *settings);
 
 struct expiry_rules {
     struct bucket_settings settings;
     uint64_t now_ms;
-    bool no_room;
+    bool no_room;          /* As in OLD_VERSIONS_EXPIRE. */
+    uint64_t shortened_ms; /* Likewise. */
 };
-/* Returns whether an undo version has expired. `nth` is the number of newer undo versions of its name. */
-bool old_version_is_expired(const struct expiry_rules *rules, uint32_t nth, uint64_t ended_ms);
+struct undo_version {
+    uint32_t nth; /* The number of newer undo versions of its name. */
+    uint64_t ended_ms;
+    bool is_history;
+};
+bool old_version_is_expired(const struct expiry_rules *rules, struct undo_version version);
 /* Returns the stamp at which an undo version expires by age, or 0 if it never does. */
-uint64_t old_version_expires_ms(const struct bucket_settings *settings, uint64_t ended_ms);
+uint64_t old_version_expires_ms(const struct expiry_rules *rules, struct undo_version version);
 
 /* thinning.c. Takes the end times of a name's undo versions, newest first, and returns the index of the one to delete.
  */
@@ -26,18 +29,16 @@ uint32_t thinning_choose(const uint64_t ended_ms[BUCKET_VERSIONS_MAX]);
 /* Recovers the full name from a row. Returns 0 or ERR_CORRUPT. */
 int old_version_name_of(struct slice key, struct slice value, struct name *out);
 
-/* Iterates over an arc's rows in PAST. The caller sets the first five members, and zeroes the others. */
+/* Iterates over an arc's rows in PAST. The caller sets the first four members, and zeroes the others. */
 struct old_versions_walk {
     struct txn *txn;
     const struct machine_arc *arc;
-    uint64_t now_ms;
-    bool no_room;
-    bool lenient;       /* Use undo_settings_if_corrupt if a bucket's row is corrupt. */
-    struct row_key key; /* The current row. */
+    struct expiry_rules rules; /* The walk sets their settings. */
+    bool lenient;              /* A corrupt bucket has undo_settings_if_corrupt, and a corrupt version is no history. */
+    struct row_key key;        /* The current row. */
     bool over;
-    uint32_t nth;
-    struct row_key partition; /* The partition that `settings` belongs to. */
-    struct bucket_settings settings;
+    struct undo_version version;
+    struct row_key partition; /* The partition that the settings belong to. */
 };
 /* These return ERR_NOT_FOUND at the end, or a storage error. The caller may delete the current row. */
 int old_versions_walk_first(struct old_versions_walk *walk);

@@ -13,6 +13,7 @@ struct old_versions_listing {
     struct txn *txn;
     struct machine_time applied;
     bool with_times;
+    bool is_automatic; /* Only with times. */
     struct clock_jumps jumps;
     struct page *page;
     struct row_key partition; /* The common prefix of the partition's rows. */
@@ -72,9 +73,16 @@ static int list_row(const struct old_versions_listing *listing, struct slice key
     list_entry_set(&entry, &head);
     if (listing->with_times) {
         entry.ended_ms = ended_wall_ms(listing, key, head.modified_ms);
+        entry.is_history = head.is_history && listing->is_automatic;
     }
     page_put_list(listing->page, &entry);
     return 0;
+}
+
+/* A corrupt row of the bucket must not fail the listing (I18). */
+static bool is_automatic(struct txn *txn, const struct row_key *partition) {
+    struct bucket_value bucket;
+    return bucket_value_get(txn, row_key_slice(partition), &bucket) == 0 && bucket_is_automatic(&bucket.settings);
 }
 
 int machine_old_versions_list(struct txn *txn, const struct machine_arc *arc, struct machine_time applied,
@@ -92,6 +100,7 @@ int machine_old_versions_list(struct txn *txn, const struct machine_arc *arc, st
     listing.range.size += indexed;
     if (listing.with_times) {
         TRY(machine_jumps_get(txn, arc, false, &listing.jumps));
+        listing.is_automatic = is_automatic(txn, &listing.partition);
     }
 
     int rc = seek_first(&listing, query, &key);
@@ -122,13 +131,14 @@ static bool put_name(struct txn *txn, const struct row_key *key, struct old_vers
     return true;
 }
 
-/* A name's versions come newest first, so the last one that has not expired is the next to do so. */
+/* The versions of one name can have different times, so the oldest need not expire first. */
 static void note_version(const struct old_versions_walk *walk, struct old_version_row *row) {
     const struct slice key = row_key_slice(&walk->key);
     if (walk->over) {
         row->over = true;
     } else if (!old_version_key_is_retained(key)) {
-        row->expires_ms = old_version_expires_ms(&walk->settings, old_version_key_ended(key));
+        const uint64_t expires_ms = old_version_expires_ms(&walk->rules, walk->version);
+        row->expires_ms = row->expires_ms == 0 ? expires_ms : MIN(row->expires_ms, expires_ms);
     }
 }
 
@@ -141,7 +151,7 @@ static int read_name(struct old_versions_walk *walk, uint32_t *seen, struct old_
         note_version(walk, row);
         ++*seen;
         rc = old_versions_walk_next(walk);
-    } while (rc == 0 && walk->nth > 0);
+    } while (rc == 0 && walk->version.nth > 0);
     return rc;
 }
 
@@ -168,8 +178,9 @@ static int list_single_name(struct old_versions_walk *walk, const struct query *
 
 int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,
                                  struct page *page) {
-    struct old_versions_walk walk = {
-        .txn = txn, .arc = arc, .now_ms = query->u.due.now_ms, .no_room = query->u.due.no_room, .lenient = true};
+    const struct expiry_rules rules = {
+        .now_ms = query->u.due.now_ms, .no_room = query->u.due.no_room, .shortened_ms = query->u.due.shortened_ms};
+    struct old_versions_walk walk = {.txn = txn, .arc = arc, .rules = rules, .lenient = true};
     struct old_version_row row;
     uint32_t seen = 0;
     int rc;

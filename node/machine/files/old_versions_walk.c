@@ -8,22 +8,30 @@
 
 const struct bucket_settings undo_settings_if_corrupt = {.versions = BUCKET_VERSIONS_MAX};
 
-bool undo_is_configured(const struct bucket_settings *settings) {
-    const struct bucket_settings usual = BUCKET_SETTINGS_DEFAULT;
-    return settings->versions != usual.versions || settings->lasts_ms != usual.lasts_ms;
+static bool has_history_time(const struct expiry_rules *rules, struct undo_version version) {
+    return version.is_history && bucket_is_automatic(&rules->settings);
 }
 
-bool old_version_is_expired(const struct expiry_rules *rules, uint32_t nth, uint64_t ended_ms) {
+/* History has no count, because thinning limits it. */
+bool old_version_is_expired(const struct expiry_rules *rules, struct undo_version version) {
     const struct bucket_settings *settings = &rules->settings;
-    bool late = settings->lasts_ms > 0 && saturating_sub(rules->now_ms, ended_ms) >= settings->lasts_ms;
-    return late || nth >= settings->versions || (rules->no_room && !undo_is_configured(settings));
+    const uint64_t age_ms = saturating_sub(rules->now_ms, version.ended_ms);
+    if (has_history_time(rules, version)) {
+        return age_ms >= saturating_sub(HISTORY_MS, rules->shortened_ms);
+    }
+    const bool late = settings->lasts_ms > 0 && age_ms >= settings->lasts_ms;
+    return late || version.nth >= settings->versions || (rules->no_room && bucket_is_automatic(settings));
 }
 
-uint64_t old_version_expires_ms(const struct bucket_settings *settings, uint64_t ended_ms) {
-    if (settings->lasts_ms == 0 || settings->lasts_ms > UINT64_MAX - ended_ms) {
+uint64_t old_version_expires_ms(const struct expiry_rules *rules, struct undo_version version) {
+    const uint64_t lasts_ms = rules->settings.lasts_ms;
+    if (has_history_time(rules, version)) {
+        return version.ended_ms + saturating_sub(HISTORY_MS, rules->shortened_ms);
+    }
+    if (lasts_ms == 0 || lasts_ms > UINT64_MAX - version.ended_ms) {
         return 0;
     }
-    return ended_ms + settings->lasts_ms;
+    return version.ended_ms + lasts_ms;
 }
 
 static size_t partition_prefix_size(struct slice key) {
@@ -55,10 +63,10 @@ static int read_settings(struct old_versions_walk *walk, struct slice partition)
     const int rc = bucket_value_get(walk->txn, partition, &bucket);
     row_key_set(&walk->partition, partition);
     if (walk->lenient && (rc == ERR_DAMAGED || rc == ERR_CORRUPT)) {
-        walk->settings = undo_settings_if_corrupt;
+        walk->rules.settings = undo_settings_if_corrupt;
         return 0;
     }
-    walk->settings = bucket.settings;
+    walk->rules.settings = bucket.settings;
     return ignore_not_found(rc);
 }
 
@@ -77,6 +85,20 @@ static int skip_retained(struct old_versions_walk *walk, struct slice *key) {
     return ignore_not_found(rc);
 }
 
+static int read_history_flag(struct old_versions_walk *walk) {
+    struct name_head head;
+    struct slice value;
+    txn_prefer_heads(walk->txn, true);
+    const int rc = name_head_get(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(&walk->key), &value, &head);
+    txn_prefer_heads(walk->txn, false);
+    walk->version.is_history = rc == 0 && head.is_history;
+    txn_forget(walk->txn);
+    if (walk->lenient && (rc == ERR_DAMAGED || rc == ERR_CORRUPT)) {
+        return 0;
+    }
+    return rc;
+}
+
 /* Moves the walk to `key`. Returns ERR_NOT_FOUND beyond the arc. */
 static int move_to(struct old_versions_walk *walk, struct slice key) {
     if (old_version_key_is_retained(key)) {
@@ -92,13 +114,16 @@ static int move_to(struct old_versions_walk *walk, struct slice key) {
 
     const struct slice name = {key.bytes, key.size - OLD_VERSIONS_TAIL};
     bool same = walk->key.size == key.size && slice_starts(row_key_slice(&walk->key), name);
-    walk->nth = same ? walk->nth + 1 : 0;
+    walk->version =
+        (struct undo_version){.nth = same ? walk->version.nth + 1 : 0, .ended_ms = old_version_key_ended(key)};
     row_key_set(&walk->key, key);
 
     TRY(read_settings(walk, (struct slice){walk->key.bytes, partition}));
-    const struct expiry_rules rules = {.settings = walk->settings, .now_ms = walk->now_ms, .no_room = walk->no_room};
-    walk->over = !old_version_key_is_retained(row_key_slice(&walk->key)) &&
-                 old_version_is_expired(&rules, walk->nth, old_version_key_ended(row_key_slice(&walk->key)));
+    const bool is_undo = !old_version_key_is_retained(row_key_slice(&walk->key));
+    if (is_undo && bucket_is_automatic(&walk->rules.settings)) {
+        TRY(read_history_flag(walk));
+    }
+    walk->over = is_undo && old_version_is_expired(&walk->rules, walk->version);
     return 0;
 }
 

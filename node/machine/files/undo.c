@@ -38,7 +38,8 @@ int machine_old_versions_holds(struct apply_context *context, const struct name 
     struct row_key name;
     struct slice key = {0};
     int rc = first_undo(context, file, &name, &key);
-    *ret_holds = rc == 0 && !old_version_is_expired(&rules, 0, old_version_key_ended(key));
+    *ret_holds =
+        rc == 0 && !old_version_is_expired(&rules, (struct undo_version){.ended_ms = old_version_key_ended(key)});
     return ignore_not_found(rc);
 }
 
@@ -66,51 +67,74 @@ int machine_old_versions_forget(struct apply_context *context, const struct name
     return apply_del_row(context, TABLE_OLD_VERSIONS, key);
 }
 
+/* A corrupt row that no replica can repair is no history, so it goes with the next version of its name. */
+static int read_history_flag(struct apply_context *context, const struct row_key *key, bool *ret_is_history) {
+    struct name_head head;
+    struct slice value;
+    const int rc = name_head_get(context->txn, TABLE_OLD_VERSIONS, row_key_slice(key), &value, &head);
+    *ret_is_history = rc == 0 && head.is_history;
+    return apply_ignore_corruption(context, rc);
+}
+
 /* Options for deleting the expired undo versions of a name. */
 struct pruning {
     bool all;                      /* Also delete those that have not expired. */
+    bool ends_at_history;          /* A program's write then costs the same, however much history the name has. */
     bool reads_only;               /* Only read them. A command must find corrupt rows before its first write. */
     bool one_more;                 /* Count one more version, which is about to be added. */
     const struct row_key *instead; /* Do not count this row, which is about to be taken out; may be NULL. */
 };
 
+/* Returns ERR_NOT_FOUND if the pruning ends at this row. */
+static int prune_row(struct apply_context *context, const struct name *file, const struct pruning *options,
+                     const struct row_key *key, uint32_t nth, struct bucket_partition *partition) {
+    const struct expiry_rules rules = {.settings = partition->value.settings, .now_ms = context->stamp_ms};
+    struct undo_version version = {.nth = nth, .ended_ms = old_version_key_ended(row_key_slice(key))};
+    if (!options->all && !old_version_is_expired(&rules, version)) {
+        return 0; /* As history it would stay all the more, so the row need not be read. */
+    }
+    TRY(read_history_flag(context, key, &version.is_history));
+    if (version.is_history && options->ends_at_history && bucket_is_automatic(&rules.settings)) {
+        return ERR_NOT_FOUND;
+    }
+    if (options->reads_only || !(options->all || old_version_is_expired(&rules, version))) {
+        return 0;
+    }
+    return machine_old_versions_forget(context, file, key, partition);
+}
+
 /* The loop is short, because a name never has many more than BUCKET_VERSIONS_MAX undo versions. */
 static int prune(struct apply_context *context, const struct name *file, const struct pruning *options,
                  struct bucket_partition *partition) {
-    const struct expiry_rules rules = {.settings = partition->value.settings, .now_ms = context->stamp_ms};
     struct row_key name, at;
-    struct slice key = {0}, value;
+    struct slice key = {0};
     uint32_t nth = options->one_more ? 1 : 0;
     int rc = first_undo(context, file, &name, &key);
     while (rc == 0) {
-        bool counts = !options->instead || !slice_equal(key, row_key_slice(options->instead));
+        const bool counts = !options->instead || !slice_equal(key, row_key_slice(options->instead));
         row_key_set(&at, key);
-        if (counts && (options->all || old_version_is_expired(&rules, nth, old_version_key_ended(key)))) {
-            if (options->reads_only) {
-                rc = apply_ignore_corruption(context, apply_get_row(context, TABLE_OLD_VERSIONS, &at, &value));
-            } else {
-                rc = machine_old_versions_forget(context, file, &at, partition);
-            }
-            if (rc != 0) {
-                break;
-            }
-        }
         if (counts) {
+            rc = prune_row(context, file, options, &at, nth, partition);
             nth++;
         }
-        rc = next_undo(context, &name, row_key_slice(&at), &key);
+        if (rc == 0) {
+            rc = next_undo(context, &name, row_key_slice(&at), &key);
+        }
     }
     return ignore_not_found(rc);
 }
 
-int machine_old_versions_check(struct apply_context *context, const struct name *name,
+int machine_old_versions_check(struct apply_context *context, const struct name *name, enum undo_clearing clearing,
                                struct bucket_partition *partition) {
-    return prune(context, name, &(const struct pruning){.all = true, .reads_only = true}, partition);
+    const struct pruning options = {
+        .all = true, .ends_at_history = clearing == CLEAR_UNTIL_HISTORY, .reads_only = true};
+    return prune(context, name, &options, partition);
 }
 
-int machine_old_versions_clear(struct apply_context *context, const struct name *name,
+int machine_old_versions_clear(struct apply_context *context, const struct name *name, enum undo_clearing clearing,
                                struct bucket_partition *partition) {
-    return prune(context, name, &(const struct pruning){.all = true}, partition);
+    const struct pruning options = {.all = true, .ends_at_history = clearing == CLEAR_UNTIL_HISTORY};
+    return prune(context, name, &options, partition);
 }
 
 int machine_old_versions_take(struct apply_context *context, const struct name *name, const struct row_key *key,
@@ -144,37 +168,60 @@ struct thinning {
     struct row_key removed, extended;
 };
 
+/* The undo versions among which thinning chooses, newest first. */
+struct thinned_versions {
+    uint32_t count;
+    uint64_t ended_ms[BUCKET_VERSIONS_MAX];
+    struct version versions[BUCKET_VERSIONS_MAX];
+};
+
+/* Lists those that stay beside a new one, unless their count is the reason. */
+static int list_staying(struct apply_context *context, const struct name *file, const struct bucket_settings *settings,
+                        struct thinned_versions *out) {
+    const struct expiry_rules rules = {.settings = *settings, .now_ms = context->stamp_ms};
+    const bool is_automatic = bucket_is_automatic(settings);
+    struct row_key name, at;
+    struct slice key = {0};
+    out->count = 0;
+    int rc = first_undo(context, file, &name, &key);
+    while (rc == 0 && out->count < BUCKET_VERSIONS_MAX) {
+        struct undo_version version = {.ended_ms = old_version_key_ended(key)};
+        row_key_set(&at, key);
+        if (is_automatic) {
+            TRY(read_history_flag(context, &at, &version.is_history));
+        }
+        if ((version.is_history || !is_automatic) && !old_version_is_expired(&rules, version)) {
+            out->ended_ms[out->count] = version.ended_ms;
+            memcpy(out->versions[out->count].bytes, at.bytes + at.size - VERSION_SIZE, VERSION_SIZE);
+            out->count++;
+        }
+        rc = next_undo(context, &name, row_key_slice(&at), &key);
+    }
+    return ignore_not_found(rc);
+}
+
+static bool is_thinned(const struct apply_context *context, const struct bucket_settings *settings,
+                       bool keeps_history) {
+    if (bucket_is_automatic(settings)) {
+        return keeps_history;
+    }
+    return context->may_thin && thinning_applies(settings->versions, settings->lasts_ms);
+}
+
 /* Only reads, because a command must find corrupt rows before its first write. */
 static int plan_thinning(struct apply_context *context, const struct name *file, const struct bucket_settings *settings,
                          struct thinning *out) {
-    const struct expiry_rules rules = {.settings = *settings, .now_ms = context->stamp_ms};
-    uint64_t ended_ms[BUCKET_VERSIONS_MAX];
-    struct version versions[BUCKET_VERSIONS_MAX];
-    struct row_key name;
-    struct slice key = {0}, value;
-    uint32_t count = 0;
-    out->is_due = false;
-    if (!context->may_thin || !thinning_applies(settings->versions, settings->lasts_ms)) {
+    struct thinned_versions staying;
+    struct slice value;
+    TRY(list_staying(context, file, settings, &staying));
+    if (staying.count < BUCKET_VERSIONS_MAX) {
         return 0;
     }
 
-    int rc = first_undo(context, file, &name, &key);
-    while (rc == 0 && !old_version_is_expired(&rules, count, old_version_key_ended(key))) {
-        CHECK(count < BUCKET_VERSIONS_MAX);
-        ended_ms[count] = old_version_key_ended(key);
-        memcpy(versions[count].bytes, key.bytes + key.size - VERSION_SIZE, VERSION_SIZE);
-        count++;
-        rc = next_undo(context, &name, key, &key);
-    }
-    TRY(ignore_not_found(rc));
-    if (count < BUCKET_VERSIONS_MAX) {
-        return 0;
-    }
-
-    const uint32_t nth = thinning_choose(ended_ms);
+    const uint32_t nth = thinning_choose(staying.ended_ms);
     out->is_due = true;
-    row_key_old_version(file, ended_ms[nth], &versions[nth], &out->removed);
-    row_key_old_version(file, ended_ms[nth + 1], &versions[nth + 1], &out->extended);
+    row_key_old_version(file, staying.ended_ms[nth], &staying.versions[nth], &out->removed);
+    row_key_old_version(file, staying.ended_ms[nth + 1], &staying.versions[nth + 1], &out->extended);
     TRY(apply_ignore_corruption(context, apply_get_row(context, TABLE_OLD_VERSIONS, &out->removed, &value)));
     return apply_ignore_corruption(context, apply_get_row(context, TABLE_OLD_VERSIONS, &out->extended, &value));
 }
@@ -203,11 +250,19 @@ int machine_old_versions_announce(struct apply_context *context, uint64_t expire
     return apply_add_effect(context, EFFECT_EXPIRY, NULL, &stamp);
 }
 
+static void encode_history(const struct name_head *head, struct buf *out) {
+    struct name_head flagged = *head;
+    flagged.is_history = true;
+    name_head_encode(&flagged, out);
+}
+
 int machine_old_versions_add(struct apply_context *context, const struct name *name, struct slice row,
-                             const struct name_head *head, struct bucket_partition *partition) {
+                             const struct name_head *head, bool keeps_history, struct bucket_partition *partition) {
+    const struct expiry_rules rules = {.settings = partition->value.settings};
+    const struct pruning check = {.ends_at_history = !keeps_history, .reads_only = true, .one_more = true};
+    struct undo_version added = {.is_history = keeps_history};
+    struct thinning thinning = {0};
     struct row_key key;
-    struct thinning thinning;
-    uint64_t ended = 0;
     /* The bucket keeps no undo versions, so the chunks are released at once. */
     if (partition->value.settings.versions == 0) {
         if (head->is_inline) {
@@ -215,20 +270,26 @@ int machine_old_versions_add(struct apply_context *context, const struct name *n
         }
         return machine_outbox_add(context, name, &head->version, head->chunks);
     }
-    TRY(prune(context, name, &(const struct pruning){.reads_only = true, .one_more = true}, partition));
-    TRY(plan_thinning(context, name, &partition->value.settings, &thinning));
-    TRY(next_end_time(context, name, &ended));
+    TRY(prune(context, name, &check, partition));
+    if (is_thinned(context, &rules.settings, keeps_history)) {
+        TRY(plan_thinning(context, name, &rules.settings, &thinning));
+    }
+    TRY(next_end_time(context, name, &added.ended_ms));
     partition->value.count.old_versions++;
     partition->value.count.old_bytes += head->size;
-    row_key_old_version(name, ended, &head->version, &key);
-    buf_append(&context->row, row.bytes, row.size);
+    row_key_old_version(name, added.ended_ms, &head->version, &key);
+    if (keeps_history) {
+        encode_history(head, &context->row);
+    } else {
+        buf_append(&context->row, row.bytes, row.size);
+    }
     TRY(apply_put_row(context, TABLE_OLD_VERSIONS, &key));
     if (thinning.is_due) {
         TRY(thin(context, name, &thinning, partition));
     }
-    TRY(prune(context, name, &(const struct pruning){0}, partition));
+    TRY(prune(context, name, &(const struct pruning){.ends_at_history = !keeps_history}, partition));
 
-    const uint64_t expires_ms = old_version_expires_ms(&partition->value.settings, ended);
+    const uint64_t expires_ms = old_version_expires_ms(&rules, added);
     if (expires_ms != 0) {
         TRY(machine_old_versions_announce(context, expires_ms));
         return apply_name_effect(context, name);
@@ -260,11 +321,11 @@ static int expire(struct apply_context *context, const struct old_versions_walk 
 
 static int old_versions_expire(struct apply_context *context, const struct command *command,
                                struct command_result *result) {
-    struct old_versions_walk walk = {.txn = context->txn,
-                                     .arc = context->arc,
-                                     .now_ms = context->stamp_ms,
-                                     .no_room = command->u.old_versions.no_room,
-                                     .lenient = context->effects->alone};
+    const struct expiry_rules rules = {.now_ms = context->stamp_ms,
+                                       .no_room = command->u.old_versions.no_room,
+                                       .shortened_ms = command->u.old_versions.shortened_ms};
+    struct old_versions_walk walk = {
+        .txn = context->txn, .arc = context->arc, .rules = rules, .lenient = context->effects->alone};
     struct row_key last;
     size_t bytes = 0;
     uint32_t seen = 0, expired = 0;
@@ -295,12 +356,14 @@ static int old_versions_expire(struct apply_context *context, const struct comma
 static const struct field expire_fields[] = {F_OWN(struct command, u.old_versions.first, field_name),
                                              F_OWN(struct command, u.old_versions.last, field_name),
                                              F_BOOL(struct command, u.old_versions.no_room)};
+static const struct command_optional expire_later_fields[] = {
+    {F_UINT(struct command, u.old_versions.shortened_ms), NULL}, COMMAND_LATER_END};
 
 static bool expire_belongs(const struct machine_arc *arc, const struct command *command) {
     return machine_arc_holds(arc, name_position(&command->u.old_versions.first)) &&
            machine_arc_holds(arc, name_position(&command->u.old_versions.last));
 }
 
-const struct command_row command_old_versions_expire = {COMMAND_FIELDS(expire_fields), .belongs = expire_belongs,
-                                                        .apply = old_versions_expire,
+const struct command_row command_old_versions_expire = {COMMAND_FIELDS(expire_fields), .later = expire_later_fields,
+                                                        .belongs = expire_belongs, .apply = old_versions_expire,
                                                         .traits = COMMAND_KEEPS_PRECEDENTS};

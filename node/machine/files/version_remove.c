@@ -90,7 +90,7 @@ static int remove_current(struct apply_context *context, const struct command *c
     const struct name *name = &command->u.rm.name;
     bool keeps = command->u.rm.removal == REMOVAL_KEEPS && !current_is_retained(&removal->now, &removal->partition);
     if (keeps) {
-        TRY(current_retire(context, name, &removal->now, &removal->partition));
+        TRY(current_retire(context, name, &removal->now, command->keeps_history, &removal->partition));
     } else {
         TRY(current_discard(context, name, &removal->now, &removal->partition));
     }

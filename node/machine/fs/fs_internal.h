@@ -71,13 +71,15 @@ struct fs_tree {
     struct bucket_partition partition; /* only for a command; it counts the inodes and their bytes */
     const struct fs_request *request;
     struct fs_response response;
-    struct buf data;     /* of the response, unless the handler sets that itself */
-    struct buf patches;  /* of the block that fs_block_get has read */
-    struct buf record;   /* the latest one that records.c has made */
-    struct buf *reads;   /* NULL, or the inodes whose rows it has read; see node/fs/LEASES.md */
-    bool has_records;    /* as in struct command */
-    bool saves_space;    /* only while space is low */
-    size_t listing_work; /* in seeks */
+    struct buf data;       /* of the response, unless the handler sets that itself */
+    struct buf patches;    /* of the block that fs_block_get has read */
+    struct buf record;     /* the latest one that records.c has made */
+    struct buf *reads;     /* NULL, or the inodes whose rows it has read; see node/fs/LEASES.md */
+    bool has_records;      /* as in struct command */
+    bool saves_space;      /* only while space is low */
+    bool keeps_history;    /* as in struct command, for a change by path */
+    uint64_t shortened_ms; /* likewise, for FS_REAP */
+    size_t listing_work;   /* in seeks */
     uint8_t cursor[FS_NAME_MAX + 1];
     uint32_t reported;        /* counts the calls of fs_inode_report */
     uint64_t noted_directory; /* its key has a note already */

@@ -1,14 +1,15 @@
 /* Inodes without links. They stay for as long as the bucket keeps removed files, and while a mount has them open. Their
- * rows are ordered by time, in two queues, so only the first of each can be due. */
+ * rows are ordered by time, in three queues, so only the first of each can be due. */
 #include <string.h>
 
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "node/machine/files/old_versions_internal.h"
 #include "node/machine/fs/fs_internal.h"
 #include "crypto/check.h"
 
-#define DISCARDED (UINT64_C(1) << 63) /* in `orphaned_ms`: the bucket's retention does not apply */
+#define DISCARDED (UINT64_C(1) << 63)  /* in `orphaned_ms`: the bucket's retention does not apply */
+#define OF_HISTORY (UINT64_C(1) << 62) /* likewise: automatic retention gives it the time of history */
+#define QUEUE_FLAGS (DISCARDED | OF_HISTORY)
 #define KEPT_FOR_EVER UINT64_MAX
 
 static void orphan_key(const struct fs_tree *tree, const struct fs_inode *inode, struct row_key *out) {
@@ -28,7 +29,7 @@ int fs_orphan_add(struct fs_tree *tree, struct fs_inode *inode, uint64_t directo
     count->old_bytes += inode->stored;
     tree->head.orphanings++;
     inode->links = 0;
-    inode->orphaned_ms = tree->context->stamp_ms;
+    inode->orphaned_ms = tree->context->stamp_ms | (tree->keeps_history ? OF_HISTORY : 0);
     orphan_key(tree, inode, &key);
     TRY(fs_old_add(tree, inode, directory, name, &old));
     if (old.size > 0) {
@@ -63,7 +64,7 @@ static int dequeue(struct fs_tree *tree, const struct fs_inode *inode) {
 int fs_orphan_discard(struct fs_tree *tree, struct fs_inode *inode) {
     struct row_key key;
     TRY(dequeue(tree, inode));
-    inode->orphaned_ms |= DISCARDED;
+    inode->orphaned_ms = (inode->orphaned_ms & ~QUEUE_FLAGS) | DISCARDED;
     orphan_key(tree, inode, &key);
     TRY(fs_plain_put(tree, &key, &fs_orphan_schema, &(const struct fs_orphan){0}));
     return fs_inode_put(tree, inode);
@@ -132,7 +133,7 @@ static int renew(struct fs_tree *tree, uint64_t number) {
     }
     buf_append(&tree->context->row, value.bytes, value.size);
     TRY(apply_del_row(tree->context, TABLE_FS_IN_HARD, &key));
-    inode.orphaned_ms = tree->context->stamp_ms | (inode.orphaned_ms & DISCARDED);
+    inode.orphaned_ms = tree->context->stamp_ms | (inode.orphaned_ms & QUEUE_FLAGS);
     orphan_key(tree, &inode, &key);
     TRY(apply_put_row(tree->context, TABLE_FS_IN_HARD, &key));
     return fs_inode_put(tree, &inode);
@@ -160,13 +161,16 @@ static uint64_t later_by(uint64_t stamp_ms, uint64_t duration_ms) {
 /* Returns the last stamp at which an orphan is kept. */
 static uint64_t kept_until_ms(const struct fs_tree *tree, uint64_t orphaned_ms) {
     const struct bucket_settings *settings = &tree->partition.value.settings;
-    const uint64_t since_ms = orphaned_ms & ~DISCARDED;
+    const uint64_t since_ms = orphaned_ms & ~QUEUE_FLAGS;
     /* No mount can renew its orphans during a rollback. */
     const uint64_t least_ms = later_by(MAX(since_ms, tree->head.rolled_back_ms), FS_ORPHAN_MS);
     if ((orphaned_ms & DISCARDED) || settings->versions == 0) {
         return least_ms;
     }
-    if ((tree->request->flags & FS_LOW_SPACE) && !undo_is_configured(settings)) {
+    if ((orphaned_ms & OF_HISTORY) && bucket_is_automatic(settings)) {
+        return MAX(least_ms, later_by(since_ms, saturating_sub(HISTORY_MS, tree->shortened_ms)));
+    }
+    if ((tree->request->flags & FS_LOW_SPACE) && bucket_is_automatic(settings)) {
         return least_ms;
     }
     if (settings->lasts_ms == 0) {
@@ -205,7 +209,10 @@ static int find_due(const struct fs_tree *tree, uint64_t stamp_ms, struct due_or
     due->kept_until_ms = KEPT_FOR_EVER;
     int rc = find_due_in(tree, 0, stamp_ms, due);
     if (rc == ERR_NOT_FOUND) {
-        return find_due_in(tree, DISCARDED, stamp_ms, due);
+        rc = find_due_in(tree, OF_HISTORY, stamp_ms, due);
+    }
+    if (rc == ERR_NOT_FOUND) {
+        rc = find_due_in(tree, DISCARDED, stamp_ms, due);
     }
     return rc;
 }

@@ -386,7 +386,9 @@ static int update_description(struct fs_tree *tree, const struct fs_path_request
 static int path_update(struct fs_tree *tree, const struct fs_path_request *request, struct fs_place *at) {
     struct buf space;
     if (!is_current(at, &request->version)) {
-        return ERR_FS_NO_ENTRY;
+        const int rc =
+            request->may_be_undo ? fs_old_find(tree, request->key, &request->version, &at->inode) : ERR_NOT_FOUND;
+        TRY(rc == ERR_NOT_FOUND ? ERR_FS_NO_ENTRY : rc);
     }
     buf_init(&space, FS_XATTR_VALUE_MAX);
     const int rc = update_description(tree, request, at, &space);
@@ -547,6 +549,7 @@ int fs_path_change(struct fs_tree *tree) {
         return ERR_FS_INVALID; /* Any other part of a transaction must be the one that decides. */
     }
 
+    tree->keeps_history = request.keeps_history;
     const bool decodes = request.action != FS_PATH_PUT || (request.attributes.mode & METADATA_ESCAPED);
     TRY(fs_place_find(tree, request.key, decodes ? FS_NAMES_DECODED : FS_NAMES_LITERAL, &at));
     TRY(actions[request.action](tree, &request, &at));

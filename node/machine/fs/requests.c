@@ -192,6 +192,7 @@ static int add_due(struct txn *txn, const struct query *query, struct slice key,
     }
 
     TRY(fs_tree_init(&tree, txn, &row.name, &request));
+    tree.shortened_ms = query->u.due.shortened_ms;
     int rc = bucket_get(&tree);
     if (rc != 0) {
         goto done;
@@ -352,6 +353,7 @@ static int fs_apply(struct apply_context *context, const struct command *command
     tree.context = context;
     tree.has_records = command->u.fs.has_records;
     tree.saves_space = command->u.fs.saves_space;
+    tree.shortened_ms = command->u.fs.shortened_ms;
     const int rc = serve_change(&tree, command->u.fs.starts_history, result);
     if (command->u.fs.is_part) {
         result->status = status_of_part(&tree, result->status);
@@ -363,13 +365,11 @@ static int fs_apply(struct apply_context *context, const struct command *command
 
 static const struct field fields[] = {F_OWN(struct command, u.fs.name, field_name),
                                       F_PART(struct command, u.fs.request, fs_request_schema)};
-static const struct command_optional later_fields[] = {{F_BOOL(struct command, u.fs.starts_history), NULL},
-                                                       {F_UINT(struct command, u.fs.request.holder), NULL},
-                                                       {F_STRING(struct command, u.fs.request.scope), NULL},
-                                                       {F_BOOL(struct command, u.fs.has_records), NULL},
-                                                       {F_BOOL(struct command, u.fs.is_part), NULL},
-                                                       {F_BOOL(struct command, u.fs.saves_space), NULL},
-                                                       COMMAND_LATER_END};
+static const struct command_optional later_fields[] = {
+    {F_BOOL(struct command, u.fs.starts_history), NULL},  {F_UINT(struct command, u.fs.request.holder), NULL},
+    {F_STRING(struct command, u.fs.request.scope), NULL}, {F_BOOL(struct command, u.fs.has_records), NULL},
+    {F_BOOL(struct command, u.fs.is_part), NULL},         {F_BOOL(struct command, u.fs.saves_space), NULL},
+    {F_UINT(struct command, u.fs.shortened_ms), NULL},    COMMAND_LATER_END};
 
 static bool valid(const struct command *command) {
     if (command->u.fs.is_part && command->u.fs.request.op != FS_PATH_CHANGE) {

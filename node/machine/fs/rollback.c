@@ -298,7 +298,7 @@ static int walk(struct fs_tree *tree) {
 static bool is_retained(const struct fs_tree *tree, const struct fs_inode *inode) {
     const struct bucket_settings *settings = &tree->partition.value.settings;
     return inode->links == 0 && !fs_orphan_is_discarded(inode) && settings->versions > 0 &&
-           undo_is_configured(settings);
+           !bucket_is_automatic(settings);
 }
 
 /* The walk will not refill a file that the snapshot lacks, so no client may read it once a block is gone. */

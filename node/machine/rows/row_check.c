@@ -45,6 +45,9 @@ static int check_name(enum txn_table table, struct slice key, struct slice value
     if (name_row_decode(value.bytes, value.size, space, &row) != 0) {
         return ERR_PROTOCOL;
     }
+    if (row.is_history && (table != TABLE_OLD_VERSIONS || old_version_key_is_retained(key))) {
+        return ERR_PROTOCOL;
+    }
     if (table == TABLE_NAMES && row_key_region(key) != REGION_FILES) {
         if (row.attributes.system.flags != 0) {
             return ERR_PROTOCOL;

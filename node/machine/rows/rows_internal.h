@@ -125,6 +125,7 @@ struct name_head {
     uint64_t size, modified_ms;
     struct digest digest;
     struct attributes attributes;
+    bool is_history;
     bool is_inline;
     struct slice chunks;  /* If not inline: the encoded chunk list. */
     struct slice content; /* Both content items. */

@@ -9,8 +9,8 @@
 #define TARGET_FILL(x) ((x) - (x) / 5)
 
 struct node_space {
-    uint64_t used_bytes;
-    uint64_t space_bytes; /* the used bytes, and those that still fit */
+    uint64_t used_bytes;  /* without the old versions that yield to other data */
+    uint64_t space_bytes; /* those, the used bytes, and the bytes that still fit */
     bool is_measured;     /* otherwise the space is that of its row */
 };
 /* Another member's last ping, or NULL. A peer without a session sends none, so its row may be the better source. */
