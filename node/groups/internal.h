@@ -949,6 +949,7 @@ void serve_replica_digest(struct groups *g, struct peers_call *call, const struc
 void serve_replica_differs(struct groups *g, struct peers_call *call, const struct replica_request *req);
 
 /* disk_watchdog.c */
+bool groups_is_unfit(const struct groups *g, uint32_t node); /* Whether the node's disk is full, hung or lost. */
 
 /* roles.c */
 bool roles_places_learner(const struct groups *g, uint32_t group, uint32_t node);

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "simnet/swarm/switches.h"
+#include "simnet/world/content.h"
 #include "simnet/world/disk_space.h"
 
 #define MIB ((uint64_t)1 << 20)
@@ -23,6 +25,8 @@
 #define CRASH_CHANCE 500000
 #define BATCH 16 /* concurrent requests */
 #define REFUSALS_MAX 20
+#define REWRITES 24 /* Their versions take more than the free space of any disk. */
+#define REWRITTEN_SIZE (2 * MIB)
 #define RECOVERY_US (180 * (uint64_t)SIM_SECOND)
 
 bool filling_draw_disks(struct swarm *w) {
@@ -145,6 +149,23 @@ bool filling_check(struct stage *t, uint32_t files_max, struct user_result *resp
     return remove_all(t, &prng, files, response) && stage_wait_healthy(t, response) && all_writable(t, response);
 }
 
+/* The file fits twice, so only its old versions could make a put fail. */
+static bool rewrite_as_person(struct stage *t, struct prng *prng, struct user_result *response) {
+    struct user_request q = request_for(USER_PUT, 0, REWRITTEN_SIZE);
+    q.keeps_history = true;
+    t->checking = RUN_RESPONSE;
+    for (uint32_t i = 0; i < REWRITES; i++) {
+        q.content = prng_u64(prng) & ~CONTENT_REPEATS;
+        if (!stage_request(t, draw_node(t, prng), &q, response) || !stage_run_until(t, SIM_SECOND, NULL, NULL)) {
+            return false;
+        }
+        if (response->status != 0) {
+            return stage_fail(t, "old versions have made a put fail: %.100s", response->message);
+        }
+    }
+    return true;
+}
+
 bool filling_check_drawn(struct stage *t, struct user_result *response) {
     struct swarm *w = &t->swarm;
     struct prng prng;
@@ -152,6 +173,9 @@ bool filling_check_drawn(struct stage *t, struct user_result *response) {
     for (uint32_t number = stage_next(t, 0); number != 0; number = stage_next(t, number)) {
         struct sim_host *h = sim_host(w->sim, number);
         sim_disk_fill(h, sim_disk_size_bytes(h) / 4 + prng_range(&prng, FREE_MIN, FREE_MAX));
+    }
+    if (!w->mixed && switch_is_on(w, SWITCH_HISTORY) && !rewrite_as_person(t, &prng, response)) {
+        return false;
     }
     if (!filling_check(t, FILES_MAX, response)) {
         return false;

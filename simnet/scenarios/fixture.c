@@ -92,6 +92,9 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
     d->stage.result = s->result;
     d->stage.founders = o->founders > 0 ? o->founders : o->nodes;
     swarm_init(&d->stage.swarm, &so);
+    for (uint32_t node = 1; o->disk_bytes > 0 && node <= o->nodes; node++) {
+        sim_disk_resize(fixture_host(d, node), o->disk_bytes);
+    }
     for (uint32_t node = 1; node <= o->small_disks; node++) {
         sim_disk_resize(fixture_host(d, node), (uint64_t)32 << 20);
     }

@@ -22,6 +22,7 @@ struct fixture_options {
     uint32_t hidden;               /* This node accepts no inbound connections. */
     uint64_t behind_nat;           /* Bit n: node n is behind its own NAT router. */
     uint32_t small_disks;          /* This many nodes, from node 1 on, have a disk of 32 MiB. */
+    uint64_t disk_bytes;           /* The size of the other disks; 0 for the default. */
     bool lmdb;                     /* The state and the chunks are in real LMDB files. */
     bool detours;                  /* Callbacks and relays may replace a path that is cut. */
     bool near;                     /* All hosts are on one LAN. */

@@ -64,6 +64,10 @@ void scenario_client_versions(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_VERSIONING_WORKLOAD);
 }
 
+void scenario_client_undo(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_UNDOERS);
+}
+
 void scenario_client_buckets(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_BUCKET_WORKLOAD);
 }

@@ -303,6 +303,22 @@
       "retained versions outlast their settings, a crash and two full disks")                                          \
     X(old_versions_full, "old-versions-full", "the retention of removed files while two disks are full")               \
     X(old_versions_thinned, "old-versions-thinned", "I23, a file is rewritten very often")                             \
+    X(undo_month, "undo-month", "a person's changes can be undone for 30 days, and a program's for an hour")           \
+    X(undo_kinds, "undo-kinds", "so can moves, copies, compositions and restores, also in a file system")              \
+    X(undo_thinned, "undo-thinned", "a person rewrites a file very often, and then a program does")                    \
+    X(undo_oldest_first, "undo-oldest-first", "the time of old versions falls as the disks fill up")                   \
+    X(undo_put_waits, "undo-put-waits", "a put needs the space of a file that was just removed")                       \
+    X(undo_chosen_stays, "undo-chosen-stays", "a chosen retention does not yield to a put")                            \
+    X(undo_lone_disk, "undo-lone-disk", "I10, another program fills one disk, briefly and then for good")              \
+    X(undo_idle_disks, "undo-idle-disks", "I10, the disk of a witness or of a dead node is full")                      \
+    X(undo_needed_disk, "undo-needed-disk", "a put needs one full disk, because another node is down")                 \
+    X(undo_small_disk, "undo-small-disk", "old versions would fill the smallest of three disks")                       \
+    X(undo_tiny_join, "undo-tiny-join", "a node joins that is too small for its share in any case")                    \
+    X(undo_join, "undo-join", "a node joins whose share fits only without the old versions")                           \
+    X(undo_rebuild, "undo-rebuild", "a rebuild or a drain fits only without the old versions")                         \
+    X(undo_nights, "undo-nights", "a file that takes a fifth of the space is stored on 60 nights")                     \
+    X(undo_upgrade, "undo-upgrade", "I16, old versions through a rolling upgrade")                                     \
+    X(client_undo, "client-undo", "persons and programs rewrite files under faults")                                   \
     X(quota, "quota", "a bucket reaches its quota")                                                                    \
     X(truncated, "truncated", "a node restarts after its uncommitted entries were truncated")                          \
     X(outbox_alone, "outbox-alone", "I7, files are removed while their chunks' groups are unavailable for a minute")   \

@@ -26,7 +26,8 @@
     X(FOLLOWERS, followers)                     \
     X(ROLLBACKS, rollbacks)                     \
     X(HISTORY_WORKLOAD, history_workload)       \
-    X(RANGE_READERS, range_readers)
+    X(RANGE_READERS, range_readers)             \
+    X(UNDOERS, undoers)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,

@@ -27,8 +27,9 @@
 #define SWARM_ZONE_SIZE 16
 #define PART_TIME_OUT_FACTOR 4
 #define SWARM_EXIT_US (5 * SIM_MS) /* Delay from a fatal error to the exit of the process. */
-#define CHECKED_NODES_MAX 10       /* Nodes in one periodic check. Those of a larger swarm take turns. */
-#define STEP_US 10                 /* CPU time of one Raft step on an unshared processor. */
+#define CROWDED_PARTS 5
+#define CHECKED_NODES_MAX 10 /* Nodes in one periodic check. Those of a larger swarm take turns. */
+#define STEP_US 10           /* CPU time of one Raft step on an unshared processor. */
 
 void swarm_fail(struct swarm *w, const char *format, ...) {
     va_list args;
@@ -694,6 +695,12 @@ static void note_out_members(struct swarm *w, uint32_t i) {
     }
 }
 
+static void note_crowded_disk(struct swarm *w, const struct swarm_node *n) {
+    if (n->node && disk_space(n->ports.disk).usable_bytes < disk_used_bytes(n->ports.disk) / CROWDED_PARTS) {
+        w->crowded_us = sim_now_us(w->sim);
+    }
+}
+
 void swarm_check(struct swarm *w) {
     for (uint32_t checked = 0; checked < w->count && checked < CHECKED_NODES_MAX; checked++) {
         uint32_t i = w->next_checked;
@@ -706,6 +713,7 @@ void swarm_check(struct swarm *w) {
     }
     for (uint32_t i = 0; i < w->count; i++) {
         repair_space_sample(&w->nodes[i]);
+        note_crowded_disk(w, &w->nodes[i]);
         if (copies_is_witness(w, i + 1)) {
             w->nodes[i].witness_us = sim_now_us(w->sim);
         }

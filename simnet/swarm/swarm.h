@@ -125,6 +125,7 @@ struct swarm {
     bool forged;                      /* A member has sent forged messages. */
     bool has_rivals;                  /* Nodes that were given up still run, with member tables of their own. */
     bool low_on_disk;                 /* A disk has been nearly full. */
+    uint64_t crowded_us;              /* When a running node last had under a sixth of its space left, or 0. */
     char failure[SWARM_MESSAGE_SIZE]; /* The first violation, or empty. */
 };
 

@@ -18,6 +18,7 @@ enum sim_switch {
     SWITCH_FEEDS,
     SWITCH_STORAGE_POLICIES,
     SWITCH_STALE_READS,
+    SWITCH_HISTORY,
 };
 
 /* A scenario uses all features. */

@@ -35,6 +35,7 @@
 #define INTERRUPTED_PUTS 200000
 #define INTERRUPTED_GAP_US (10 * SIM_MS) /* Between the blocks of an interrupted put. */
 #define STALE_CHANCE 150000              /* A read may do without a quorum. */
+#define PERSON_REQUESTS 8                /* A client acts for a person and for a program in turns of this length. */
 #define LINE_SIZE 320
 
 /* Random streams of the purpose PRNG_SCENARIO + 2. Stream 0 draws the workload's profile. */
@@ -200,6 +201,7 @@ static void draw_request(struct worker *w) {
     struct user_request *q = &w->request;
     uint64_t at = prng_below(&w->prng, 100);
     *q = (struct user_request){.timeout_us = TIMEOUT_US};
+    q->keeps_history = (w->user + w->number / PERSON_REQUESTS) % 2 == 0 && switch_is_on(l->swarm, SWITCH_HISTORY);
     if (l->keepsake_count > 0 && prng_chance(&w->prng, KEEPSAKE_CHANCE)) {
         draw_keepsake(w);
         return;

@@ -130,6 +130,7 @@ static struct client_message file_request(const struct user_request *q) {
         m.kind = q->kind == USER_GET ? CLIENT_GET : CLIENT_STAT;
         m.u.get.name = client_text_of(q->name);
         m.u.get.length = CLIENT_SIZE_UNKNOWN;
+        memcpy(m.u.get.version, q->version, sizeof(m.u.get.version));
         break;
     case USER_RESTORE:
         m.kind = CLIENT_RESTORE;
@@ -197,6 +198,7 @@ static struct user_request next_request(const struct user_call *c) {
 static struct client_op *start_op(struct client *client, const struct user_request *q) {
     char parts[USER_NAME_SIZE];
     struct client_message m = file_request(q);
+    client_keep_history(client, q->keeps_history);
     switch (m.kind) {
     case CLIENT_PUT:
         return client_put(client, NULL, &m, q->content % 2 == 0 || q->size > CLIENT_PUT_KEPT_MAX);

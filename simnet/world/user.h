@@ -37,6 +37,8 @@ struct user_request {
     enum client_condition condition;
     uint8_t match[16];
     bool now;                   /* REMOVE: keep no old version. */
+    bool keeps_history;         /* The client acts for a person. */
+    uint8_t version[16];        /* GET: this version, unless it is zeros. */
     uint64_t content, size;     /* PUT: see content.h. */
     uint64_t from;              /* PUT: offset of the first byte within the content. */
     uint32_t pieces;            /* PUT: store this many files and compose them; 0 for a plain put. */

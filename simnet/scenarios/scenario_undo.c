@@ -1,0 +1,503 @@
+/*
+ * Scenarios about automatic retention (node/files/HISTORY.md). They judge only by what a client can read, and state the
+ * promised times themselves.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/world/content.h"
+#include "simnet/world/disk_space.h"
+
+#define MIB ((uint64_t)1 << 20)
+#define MINUTE_MS ((uint64_t)60000)
+#define HOUR_MS (60 * MINUTE_MS)
+#define DAY_MS (24 * HOUR_MS)
+#define DISK_BYTES (64 * MIB)
+#define SPACE_BYTES (46 * MIB) /* of such a disk, after its reserve and its logs */
+#define SMALL 40000            /* Just too large to be inline. */
+#define LIVED_MS 1500          /* A version of this age is not skipped. */
+#define NOTICED_MS 5000        /* Until all nodes know the disks and the counts. */
+#define EXPIRED_MS 70000       /* A leader looks for expired versions once a minute. */
+#define MOVED_MS 180000
+#define REWRITES 130
+#define VERSIONS_KEPT 100
+#define NIGHTS 60
+
+enum writer { PROGRAM, PERSON };
+
+struct stored_file {
+    char name[USER_NAME_SIZE];
+    uint8_t version[16];
+    uint64_t content, size;
+};
+
+static const struct fixture_options roomy = {.nodes = 3, .bits = 2};
+static const struct fixture_options tight = {.nodes = 3, .bits = 2, .disk_bytes = DISK_BYTES};
+
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
+
+static const struct user_result *request(struct sim_fixture *d, enum writer writer, const char *name,
+                                         struct user_request q) {
+    q.keeps_history = writer == PERSON;
+    (void)snprintf(q.name, sizeof(q.name), "%s", name);
+    d->script->failed = d->script->failed || !stage_request(&d->stage, 1, &q, d->response);
+    return d->response;
+}
+
+static void expect_done(struct sim_fixture *d, const char *name, const struct user_result *result) {
+    script_expect(d->script, result->status == 0, "a request on %s fails: %.150s", name, result->message);
+}
+
+static uint64_t new_content(const struct sim_fixture *d) {
+    return prng_mix(d->script->seed ^ prng_mix(sim_now_us(d->stage.swarm.sim))) & ~CONTENT_REPEATS;
+}
+
+static struct stored_file store_with(struct sim_fixture *d, enum writer writer, const char *name,
+                                     struct user_request q) {
+    struct stored_file file = {.content = new_content(d), .size = q.size};
+    q.kind = USER_PUT;
+    q.content = file.content;
+    const struct user_result *result = request(d, writer, name, q);
+    expect_done(d, name, result);
+    (void)snprintf(file.name, sizeof(file.name), "%s", name);
+    memcpy(file.version, result->version, sizeof(file.version));
+    return file;
+}
+
+static struct stored_file store_briefly(struct sim_fixture *d, enum writer writer, const char *name, uint64_t size) {
+    return store_with(d, writer, name, (struct user_request){.size = size});
+}
+
+static struct stored_file store(struct sim_fixture *d, enum writer writer, const char *name, uint64_t size) {
+    const struct stored_file file = store_briefly(d, writer, name, size);
+    fixture_run_for(d, LIVED_MS);
+    return file;
+}
+
+static void remove_file(struct sim_fixture *d, enum writer writer, const char *name) {
+    expect_done(d, name, request(d, writer, name, (struct user_request){.kind = USER_REMOVE}));
+}
+
+/* Returns a version that the writer has stored and removed. */
+static struct stored_file leave(struct sim_fixture *d, enum writer writer, const char *name, uint64_t size) {
+    const struct stored_file file = store_briefly(d, writer, name, size);
+    remove_file(d, writer, name);
+    return file;
+}
+
+static bool is_readable(struct sim_fixture *d, const struct stored_file *file) {
+    struct user_request q = {.kind = USER_GET};
+    memcpy(q.version, file->version, sizeof(q.version));
+    const struct user_result *result = request(d, PROGRAM, file->name, q);
+    script_expect(d->script, result->status == 0 || result->status == ERR_NOT_FOUND, "%s cannot be read: %.150s",
+                  file->name, result->message);
+    return result->status == 0 && result->content == content_identity(file->content, file->size);
+}
+
+static void expect_kept(struct sim_fixture *d, const struct stored_file *file, const char *when) {
+    script_expect(d->script, is_readable(d, file), "a version of %s is gone %s", file->name, when);
+}
+
+static void expect_gone(struct sim_fixture *d, const struct stored_file *file, const char *when) {
+    script_expect(d->script, !is_readable(d, file), "a version of %s is still kept %s", file->name, when);
+}
+
+static void expect_verdict_ok(struct sim_fixture *d, const char *when) {
+    struct swarm_verdict *verdict = fixture_alloc(d, sizeof(*verdict));
+    d->script->failed = d->script->failed || !stage_verdict(&d->stage, 1, verdict);
+    for (const struct verdict_reason *reason = verdict->reasons; reason < verdict->reasons + verdict->count; reason++) {
+        const bool is_of_unequal_disks = strcmp(reason->name, "layout") == 0;
+        script_expect(d->script, is_of_unequal_disks, "%s, the status reports: %.150s", when, reason->problem);
+    }
+}
+
+/* Suspends all hosts, so that the time passes without their pings, and then lets the leaders look. */
+static void let_pass(struct sim_fixture *d, uint64_t ms) {
+    struct sim *s = d->stage.swarm.sim;
+    if (d->script->failed) {
+        return;
+    }
+    for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
+        if (sim_host_up(fixture_host(d, node))) {
+            sim_host_set_rate(fixture_host(d, node), 0); /* The clocks would drift apart. */
+            fixture_pause_one(d, node, ms);
+        }
+    }
+    sim_run_until(s, sim_now_us(s) + ms * SIM_MS);
+    fixture_run_for(d, EXPIRED_MS);
+}
+
+/* Lets another program take all space that the node could still use. */
+static void crowd(struct sim_fixture *d, uint32_t node) {
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, node), sim_disk_size_bytes(fixture_host(d, node)) / 5);
+}
+
+static void expect_no_limit(struct sim_fixture *d, uint32_t node) {
+    const struct member *row = members_find(node_members(swarm_node(&d->stage.swarm, 1)->node), node);
+    script_expect(d->script, !row || !row->fit.is_limited, "node %" PRIu32 " declines a part of its share", node);
+}
+
+/* ---- the times --------------------------------------------------------------------------------------------------- */
+
+void scenario_undo_month(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &roomy);
+    const struct stored_file good = store(d, PROGRAM, "undo/a", SMALL);
+    const struct stored_file brief = store_briefly(d, PERSON, "undo/a", SMALL);
+    const struct stored_file bad = store(d, PERSON, "undo/a", SMALL);
+    const struct stored_file worse = store(d, PERSON, "undo/a", SMALL);
+    remove_file(d, PERSON, "undo/a");
+    const struct stored_file first = store(d, PROGRAM, "undo/a", SMALL);
+    fixture_run_for(d, NOTICED_MS);
+    const struct stored_file second = store(d, PROGRAM, "undo/a", SMALL);
+    remove_file(d, PROGRAM, "undo/a");
+    expect_gone(d, &brief, "although it lived for under a second");
+    expect_gone(d, &first, "after two changes by a program");
+    expect_kept(d, &second, "in the hour after a program's removal");
+
+    let_pass(d, HOUR_MS);
+    expect_gone(d, &second, "an hour after a program's removal");
+    let_pass(d, 30 * DAY_MS - 3 * HOUR_MS);
+    expect_kept(d, &good, "before the 30th day");
+    expect_kept(d, &bad, "before the 30th day");
+    expect_kept(d, &worse, "before the 30th day");
+    let_pass(d, 3 * HOUR_MS);
+    expect_gone(d, &good, "after 30 days");
+    expect_gone(d, &worse, "after 30 days");
+    fixture_end(d);
+}
+
+static void transfer(struct sim_fixture *d, enum user_kind kind, const char *from, const char *to) {
+    struct user_request q = {.kind = kind};
+    (void)snprintf(q.after, sizeof(q.after), "%s", to);
+    expect_done(d, from, request(d, PERSON, from, q));
+}
+
+static void restore(struct sim_fixture *d, const struct stored_file *file) {
+    struct user_request q = {.kind = USER_RESTORE};
+    memcpy(q.match, file->version, sizeof(q.match));
+    expect_done(d, file->name, request(d, PERSON, file->name, q));
+}
+
+enum { BY_MOVE, BY_COPY, BY_COMPOSE, BY_RESTORE, BY_REMOVAL, AFTER_RESTORE, ENDINGS };
+
+/* All but the last are ended by a person. */
+static void end_in_every_way(struct sim_fixture *d, const char *bucket, struct stored_file files[ENDINGS]) {
+    char names[ENDINGS][USER_NAME_SIZE];
+    for (int i = 0; i < ENDINGS; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "%s/%d", bucket, i);
+        files[i] = store(d, PROGRAM, names[i], SMALL);
+    }
+    transfer(d, USER_COPY, names[BY_REMOVAL], names[BY_COPY]);
+    transfer(d, USER_MOVE, names[BY_COPY], names[BY_MOVE]);
+    (void)store_with(d, PERSON, names[BY_COMPOSE], (struct user_request){.size = SMALL, .pieces = 2});
+    remove_file(d, PERSON, names[BY_REMOVAL]);
+
+    files[BY_RESTORE] = store(d, PERSON, names[AFTER_RESTORE], SMALL);
+    restore(d, &files[AFTER_RESTORE]);
+    remove_file(d, PROGRAM, names[AFTER_RESTORE]);
+}
+
+void scenario_undo_kinds(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &roomy);
+    struct stored_file flat[ENDINGS], tree[ENDINGS];
+    (void)fixture_exchange(
+        d, 1,
+        &(const struct client_message){.kind = CLIENT_BUCKET_CHANGE,
+                                       .u.bucket = {.bucket = client_text_of("tree"),
+                                                    .change = {.action = BUCKET_CREATE, .kind.layout = LAYOUT_FS}}});
+    end_in_every_way(d, "flat", flat);
+    end_in_every_way(d, "tree", tree);
+    const struct stored_file moved = store(d, PROGRAM, "flat/moved", SMALL);
+    transfer(d, USER_MOVE, moved.name, "tree/moved");
+
+    let_pass(d, 29 * DAY_MS);
+    expect_gone(d, &flat[AFTER_RESTORE], "although a program has removed it after its return");
+    expect_gone(d, &tree[AFTER_RESTORE], "although a program has removed it after its return");
+    expect_kept(d, &moved, "under its old name");
+    for (int i = 0; i < AFTER_RESTORE; i++) {
+        expect_kept(d, &flat[i], "before the 30th day");
+        expect_kept(d, &tree[i], "before the 30th day");
+    }
+    let_pass(d, 31 * DAY_MS); /* A read restarts the time of a version in a tree. */
+    expect_gone(d, &tree[BY_REMOVAL], "after 30 days");
+    fixture_end(d);
+}
+
+static size_t count_old_versions(struct sim_fixture *d) {
+    fixture_run_for(d, NOTICED_MS);
+    return fixture_rows(d, 1, DISK_META, TABLE_OLD_VERSIONS);
+}
+
+void scenario_undo_thinned(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &roomy);
+    const struct stored_file first = store(d, PERSON, "undo/a", SMALL);
+    for (uint32_t i = 0; i < REWRITES; i++) {
+        (void)store(d, PERSON, "undo/a", i % 3 == 0 ? SMALL : 100);
+    }
+    script_expect(s, count_old_versions(d) == VERSIONS_KEPT, "a person's rewrites do not leave 100 versions");
+    for (uint32_t i = 0; i < REWRITES; i++) {
+        (void)leave(d, PROGRAM, "undo/a", 100);
+    }
+    script_expect(s, count_old_versions(d) == VERSIONS_KEPT + 1, "a program's rewrites do not add one version");
+    expect_kept(d, &first, "after a burst of writes");
+    fixture_end(d);
+}
+
+/* ---- full disks -------------------------------------------------------------------------------------------------- */
+
+/* At 83% the time is about ten hours. The newer version survives only if the older one makes room first. */
+void scenario_undo_oldest_first(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    const struct stored_file older = leave(d, PERSON, "undo/older", SPACE_BYTES / 4);
+    let_pass(d, 20 * DAY_MS);
+    const struct stored_file newer = leave(d, PERSON, "undo/newer", SPACE_BYTES / 4);
+    (void)store(d, PROGRAM, "undo/some", SPACE_BYTES / 8);
+    let_pass(d, 2 * HOUR_MS);
+    expect_kept(d, &older, "although the disks are under 70% full");
+
+    (void)store(d, PROGRAM, "undo/more", SPACE_BYTES / 5);
+    fixture_run_for(d, EXPIRED_MS);
+    expect_gone(d, &older, "although the disks were over 80% full");
+    expect_kept(d, &newer, "although an older one could make room");
+
+    (void)store(d, PROGRAM, "undo/most", SPACE_BYTES / 100 * 38);
+    fixture_run_for(d, NOTICED_MS);
+    expect_gone(d, &newer, "although the disks were nearly full");
+    fixture_end(d);
+}
+
+void scenario_undo_put_waits(struct script *s) {
+    const uint32_t replicas = 1 + s->seed % 3;
+    struct sim_fixture *d = sim_fixture_new(
+        s,
+        &(const struct fixture_options){.nodes = replicas, .replicas = replicas, .bits = 2, .disk_bytes = DISK_BYTES});
+    for (enum writer writer = PROGRAM; writer <= PERSON; writer++) {
+        (void)leave(d, writer, "undo/a", SPACE_BYTES / 3 * 2);
+        (void)leave(d, writer, "undo/b", SPACE_BYTES / 3 * 2);
+        fixture_run_for(d, MINUTE_MS); /* The next put relies on the counts alone. */
+    }
+    (void)store(d, PROGRAM, "undo/c", SPACE_BYTES / 3 * 2);
+    script_require(s, s->failed || node_metrics(swarm_node(&d->stage.swarm, 1)->node)->disk_refusals[DISK_CHUNKS] > 0,
+                   "a chunk is refused");
+    fixture_end(d);
+}
+
+void scenario_undo_chosen_stays(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    const struct bucket_settings week = {.changed_ms = 1, .versions = 1, .lasts_ms = 7 * DAY_MS};
+    script_expect(s, fixture_bucket(d, 1, "chosen/", &week) == 0, "a bucket's settings cannot be changed");
+    const struct stored_file displaced = leave(d, PERSON, "chosen/a", SMALL);
+    const struct stored_file file = leave(d, PERSON, "chosen/a", SPACE_BYTES / 3 * 2);
+    expect_gone(d, &displaced, "beyond the chosen count");
+
+    const struct user_request q = {.kind = USER_PUT, .size = SPACE_BYTES / 3 * 2, .content = new_content(d)};
+    script_expect(s, request(d, PERSON, "undo/b", q)->status == ERR_NO_SPACE, "a put that cannot fit is not refused");
+    fixture_run_for(d, EXPIRED_MS);
+    expect_kept(d, &file, "before its chosen time");
+    let_pass(d, 7 * DAY_MS);
+    expect_gone(d, &file, "after its chosen time");
+    fixture_end(d);
+}
+
+/* ---- one disk ---------------------------------------------------------------------------------------------------- */
+
+void scenario_undo_lone_disk(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    const struct stored_file older = leave(d, PERSON, "undo/older", SMALL);
+    let_pass(d, DAY_MS);
+    const struct stored_file newer = leave(d, PERSON, "undo/newer", SMALL);
+    crowd(d, 1);
+    (void)leave(d, PROGRAM, "undo/newer", SMALL);
+    fixture_run_for(d, 4 * MINUTE_MS);
+    expect_kept(d, &older, "after one disk was full for a few minutes");
+    fixture_run_for(d, 8 * MINUTE_MS);
+    expect_gone(d, &older, "although one disk stays full");
+    expect_kept(d, &newer, "within its first hour, because of one disk");
+
+    crowd(d, 2);
+    fixture_run_for(d, NOTICED_MS);
+    expect_gone(d, &newer, "although two disks are full");
+    sim_disk_fill(fixture_host(d, 1), SIM_DISK_EMPTY);
+    sim_disk_fill(fixture_host(d, 2), SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+void scenario_undo_idle_disks(struct script *s) {
+    for (int is_witness = 0; is_witness < 2; is_witness++) {
+        struct fixture_options options = tight;
+        options.witnesses = is_witness ? 1u << 3 : 0;
+        struct sim_fixture *d = sim_fixture_new(s, &options);
+        const struct stored_file file = leave(d, PERSON, "undo/a", SMALL);
+        let_pass(d, DAY_MS);
+        crowd(d, 3);
+        fixture_run_for(d, NOTICED_MS);
+        if (!is_witness) {
+            fixture_crash(d, 3, SIM_CRASH_POWER);
+            fixture_run_for(d, NOTICED_MS);
+        }
+        crowd(d, 2);
+        fixture_run_for(d, 2 * MINUTE_MS);
+        expect_kept(d, &file, "although only one full disk counts");
+        sim_disk_fill(fixture_host(d, 2), SIM_DISK_EMPTY);
+        sim_disk_fill(fixture_host(d, 3), SIM_DISK_EMPTY);
+        fixture_end(d);
+    }
+}
+
+void scenario_undo_needed_disk(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    const struct stored_file file = leave(d, PERSON, "undo/a", SPACE_BYTES / 4);
+    fixture_run_for(d, NOTICED_MS);
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, 2), DISK_BYTES / 4); /* Only its reserve is left. */
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_run_for(d, MINUTE_MS);
+    expect_kept(d, &file, "although no put has needed its space");
+    (void)store(d, PROGRAM, "undo/b", SPACE_BYTES / 8);
+    expect_gone(d, &file, "although a put has needed its space");
+    sim_disk_fill(fixture_host(d, 2), SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+void scenario_undo_small_disk(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .small_disks = 1});
+    for (uint32_t i = 0; i < 12; i++) {
+        (void)store(d, PERSON, "undo/a", 4 * MIB);
+        fixture_run_for(d, 3 * NOTICED_MS);
+        expect_verdict_ok(d, "with old versions on a small disk");
+    }
+    expect_no_limit(d, 1);
+    fixture_end(d);
+}
+
+/* ---- moves ------------------------------------------------------------------------------------------------------- */
+
+/* Stores files of 1 MiB, which spread over the arcs, and returns the last one. */
+static struct stored_file store_many(struct sim_fixture *d, const char *folder, uint32_t count, bool removes) {
+    struct stored_file file = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "%s/%" PRIu32, folder, i);
+        file = removes ? leave(d, PERSON, name, MIB) : store_briefly(d, PERSON, name, MIB);
+    }
+    return file;
+}
+
+static void join_small(struct sim_fixture *d, uint32_t node) {
+    sim_disk_resize(fixture_host(d, node), 32 * MIB);
+    fixture_join(d, node, 1);
+    script_expect(d->script, fixture_ready(d, node, MINUTE_MS), "node %" PRIu32 " does not join", node);
+}
+
+/* The third node gets every arc, and has space for about 22 MiB. */
+void scenario_undo_join(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .founders = 2, .bits = 3});
+    (void)store_many(d, "gone", 24 + s->seed % 16, true);
+    (void)store_many(d, "live", 4 + s->seed % 10, false);
+    fixture_run_for(d, NOTICED_MS);
+    join_small(d, 3);
+    for (uint64_t ms = 0; ms < MINUTE_MS; ms += 1000) {
+        fixture_run_for(d, 1000);
+        expect_no_limit(d, 3);
+    }
+    script_expect(s, s->failed || fixture_count_votes(d, 3) == 8, "the new node does not vote in every arc");
+    expect_verdict_ok(d, "after the join");
+    fixture_end(d);
+}
+
+void scenario_undo_tiny_join(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .founders = 2, .bits = 3});
+    const struct stored_file file = store_many(d, "gone", 10, true);
+    (void)store_many(d, "live", 40, false);
+    let_pass(d, 10 * DAY_MS);
+    join_small(d, 3);
+    fixture_run_for(d, 12 * MINUTE_MS);
+    expect_kept(d, &file, "because of a node that is too small in any case");
+    fixture_abandon(d);
+}
+
+static bool is_never_paused(struct sim_fixture *d, uint64_t for_ms) {
+    for (uint64_t ms = 0; ms < for_ms && !d->script->failed; ms += 1000) {
+        const struct user_result *status = request(d, PROGRAM, "", (struct user_request){.kind = USER_STATUS_DETAILS});
+        if (status->fact_kinds & UINT64_C(1) << FACT_REBUILD_PAUSED % 64) {
+            return false;
+        }
+        fixture_run_for(d, 1000);
+    }
+    return true;
+}
+
+/* Four disks are about 80% full, so three cannot hold everything. */
+void scenario_undo_rebuild(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 4, .bits = 5, .disk_bytes = DISK_BYTES, .out_after_ms = 20000});
+    const uint32_t live = 10 + s->seed % 20;
+    (void)store_many(d, "live", live, false);
+    (void)store_many(d, "gone", 48 - live, true);
+    fixture_run_for(d, NOTICED_MS);
+    expect_verdict_ok(d, "with old versions on four disks");
+    if (s->seed % 2 == 0) {
+        script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 4, false) == 0, "old versions prevent a drain");
+        swarm_node(&d->stage.swarm, 4)->leaving = true;
+    } else {
+        fixture_crash(d, 4, SIM_CRASH_POWER);
+    }
+    script_expect(s, is_never_paused(d, MOVED_MS), "the status reports a paused rebuild");
+    for (uint32_t node = 1; node <= 3; node++) {
+        expect_no_limit(d, node);
+        script_expect(s, s->failed || fixture_count_votes(d, node) == 32, "node %" PRIu32 " lacks an arc", node);
+    }
+    fixture_end(d);
+}
+
+/* ---- long runs --------------------------------------------------------------------------------------------------- */
+
+void scenario_undo_nights(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    struct stored_file last = store(d, PERSON, "undo/dump", SPACE_BYTES / 5);
+    for (uint32_t night = 1; night < NIGHTS && !s->failed; night++) {
+        const struct stored_file before = last;
+        last = store(d, PERSON, "undo/dump", SPACE_BYTES / 5);
+        let_pass(d, DAY_MS - EXPIRED_MS);
+        expect_kept(d, &before, "on the next night");
+        expect_verdict_ok(d, "between two nights");
+    }
+    fixture_end(d);
+}
+
+static void upgrade_node(struct sim_fixture *d, uint32_t node) {
+    fixture_crash(d, node, SIM_CRASH_PROCESS);
+    swarm_node(&d->stage.swarm, node)->protocol_cap = 0;
+    fixture_start(d, node);
+    script_expect(d->script, fixture_ready(d, node, MINUTE_MS), "node %" PRIu32 " does not start", node);
+}
+
+void scenario_undo_upgrade(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .protocol_cap = PROTOCOL_OLDEST});
+    const struct bucket_settings week = {.changed_ms = 1, .versions = 2, .lasts_ms = 7 * DAY_MS};
+    script_expect(s, fixture_bucket(d, 1, "chosen/", &week) == 0, "a bucket's settings cannot be changed");
+    const struct stored_file chosen = leave(d, PERSON, "chosen/a", SMALL),
+                             before = leave(d, PERSON, "undo/before", SMALL);
+    upgrade_node(d, 1);
+    const struct stored_file during = leave(d, PERSON, "undo/during", SMALL);
+    upgrade_node(d, 2);
+    upgrade_node(d, 3);
+    fixture_run_for(d, MINUTE_MS);
+    const struct stored_file after = leave(d, PERSON, "undo/after", SMALL);
+
+    let_pass(d, HOUR_MS - 5 * MINUTE_MS);
+    expect_kept(d, &before, "within its hour");
+    expect_kept(d, &during, "within its hour");
+    let_pass(d, 6 * DAY_MS);
+    expect_gone(d, &during, "for longer than the old release can read");
+    expect_kept(d, &chosen, "before its chosen time");
+    expect_kept(d, &after, "before the 30th day");
+    fixture_end(d);
+}
