@@ -3,7 +3,6 @@
 
 #include "cli/lib/files_internal.h"
 #include "crypto/errors.h"
-#include "crypto/minmax.h"
 
 _Static_assert(SHOAL_OWNER_MAX == BUCKET_OWNER_SIZE - 1 && (int)SHOAL_VERSIONING_SUSPENDED == VERSIONING_SUSPENDED,
                "the public constants are those of the protocol");
@@ -33,12 +32,19 @@ struct shoal_op *shoal_bucket_head(struct shoal *s, const char *name) {
     return lib_started(op, client_bucket_head(s->core, NULL, lib_or_empty(name)));
 }
 
-static uint64_t undo_ms_of(const struct client_bucket *row) {
+static uint64_t automatic_ms_of(const struct client_bucket *row, bool keeps_history) {
+    if (keeps_history && row->has_history) {
+        return row->history_ms;
+    }
+    return row->drops_undo ? 0 : HISTORY_HOUR_MS;
+}
+
+static uint64_t undo_ms_of(const struct client_bucket *row, bool keeps_history) {
     if (row->record.versioning == VERSIONING_ENABLED) {
         return SHOAL_FOREVER;
     }
     if (bucket_is_automatic(&row->settings)) {
-        return saturating_sub(row->keeps_history ? HISTORY_MS : HISTORY_HOUR_MS, row->shortened_ms);
+        return automatic_ms_of(row, keeps_history);
     }
     if (row->settings.versions == 0) {
         return 0;
@@ -74,7 +80,8 @@ static int take_bucket(struct shoal_op *op, void *ret_bucket) {
                                                .default_years = row.record.default_years},
                                     .retained = row.retained,
                                     .is_automatic = bucket_is_automatic(&row.settings),
-                                    .undo_ms = undo_ms_of(&row)};
+                                    .undo_ms = undo_ms_of(&row, op->core->keeps_history),
+                                    .history_ms = automatic_ms_of(&row, true)};
     *(const struct shoal_bucket **)ret_bucket = bucket;
     return 0;
 }

@@ -99,14 +99,14 @@ struct shoal_file {
     bool has_customer_key;   /* that is SSE-C; not from shoal_list */
     bool is_sealed;          /* the handle has decrypted it with the key of its bucket */
     const void *raw_content; /* from shoal_list with `raw_contents`: the `raw_size` verified bytes, or NULL */
-    bool is_automatic;       /* from shoal_list: an old version that has the time of shoal_keep_history */
+    bool is_automatic;       /* from shoal_list in a flat bucket: an old version with the time of HISTORY */
 };
 #define SHOAL_RETURN_STEP 65536
 
 /* HISTORY. A bucket with the `versions` and `keep_ms` of SHOAL_BUCKET_DEFAULTS has automatic retention. It keeps one
  * old version of each name for an hour, which suits programs that rewrite files. A program that acts for a person sets
  * `keeps`: each version that its later requests replace or remove then stays for SHOAL_HISTORY_MS, and a name keeps
- * SHOAL_VERSIONS_MAX of those. Both times fall as the disks of the swarm fill up. */
+ * SHOAL_VERSIONS_MAX of those (all, with the layout fs). Both times fall as the disks of the swarm fill up. */
 void shoal_keep_history(struct shoal *s, bool keeps);
 #define SHOAL_HISTORY_MS (UINT64_C(30) * 24 * 3600 * 1000)
 
@@ -349,6 +349,7 @@ struct shoal_bucket {
     bool is_automatic; /* it has automatic retention; see HISTORY */
     /* How long a version stays readable if this handle replaces or removes it now. It may be 0 or SHOAL_FOREVER. */
     uint64_t undo_ms;
+    uint64_t history_ms; /* the swarm's present time for shoal_keep_history, whatever the handle and the settings are */
 };
 /* Lists all buckets, or only the one with this name. */
 struct shoal_op *shoal_bucket_list(struct shoal *s, const char *name /* or NULL */);

@@ -655,9 +655,10 @@ struct client_bucket {
     uint64_t past, past_bytes; /* number and size of the old versions */
     struct bucket_record record;
     uint64_t retained; /* those of `past` that versioning keeps */
-    /* With automatic retention: how much less than its usual time a version stays that this client ends now. */
-    uint64_t shortened_ms;
-    bool keeps_history; /* that usual time is HISTORY_MS */
+    /* The swarm's automatic retention, for a client with SOCKET_HISTORY: */
+    bool drops_undo;     /* space is too low for the hour of a program's version */
+    bool has_history;    /* the swarm has FEATURE_HISTORY */
+    uint64_t history_ms; /* its present time */
 };
 
 struct client_space {

@@ -205,9 +205,10 @@ static const struct field bucket_fields[] = {F_TEXT(struct client_bucket, name, 
                                              F_UINT(struct client_bucket, past_bytes),
                                              F_STRUCT(struct client_bucket, record, bucket_record_schema),
                                              F_UINT(struct client_bucket, retained),
-                                             F_UINT(struct client_bucket, shortened_ms),
-                                             F_BOOL(struct client_bucket, keeps_history)};
-static const struct schema bucket_schema = {SCHEMA(struct client_bucket, bucket_fields), .later = 4};
+                                             F_BOOL(struct client_bucket, drops_undo),
+                                             F_BOOL(struct client_bucket, has_history),
+                                             F_UINT(struct client_bucket, history_ms)};
+static const struct schema bucket_schema = {SCHEMA(struct client_bucket, bucket_fields), .later = 5};
 
 static bool stat_reply_valid(const void *value) {
     const message *m = value;

@@ -26,6 +26,7 @@
 #define REWRITES 130
 #define VERSIONS_KEPT 100
 #define NIGHTS 60
+#define DUMP_BYTES (24 * MIB / 5) /* The smallest disk has space for 24 MiB. */
 
 enum writer { PROGRAM, PERSON };
 
@@ -459,12 +460,14 @@ void scenario_undo_rebuild(struct script *s) {
 /* ---- long runs --------------------------------------------------------------------------------------------------- */
 
 void scenario_undo_nights(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &tight);
-    struct stored_file last = store(d, PERSON, "undo/dump", SPACE_BYTES / 5);
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .small_disks = 3});
+    struct stored_file last = store(d, PERSON, "undo/dump", DUMP_BYTES);
     for (uint32_t night = 1; night < NIGHTS && !s->failed; night++) {
         const struct stored_file before = last;
-        last = store(d, PERSON, "undo/dump", SPACE_BYTES / 5);
-        let_pass(d, DAY_MS - EXPIRED_MS);
+        last = store(d, PERSON, "undo/dump", DUMP_BYTES);
+        fixture_run_for(d, EXPIRED_MS);
+        let_pass(d, DAY_MS - 2 * EXPIRED_MS);
         expect_kept(d, &before, "on the next night");
         expect_verdict_ok(d, "between two nights");
     }

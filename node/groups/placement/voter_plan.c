@@ -32,14 +32,6 @@ static bool has_vote(const struct raft_config *config, uint32_t node) {
     return row && (row->flags & RAFT_VOTER);
 }
 
-bool plan_is_full(const struct groups *g, uint32_t node) {
-    if (node == g->self) {
-        return groups_disk_state(g) == DISK_FULL;
-    }
-    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
-    return ping && ping->disk == DISK_FULL;
-}
-
 bool plan_is_limited(const struct groups *g, uint32_t node) {
     const struct member *member = groups_member(g, node);
     return member && member->fit.is_limited;
@@ -167,7 +159,7 @@ struct raft_config plan_joint(const struct replica *r, const struct raft_config 
 struct raft_config plan_removal(const struct replica *r, const struct raft_config *now, uint64_t leaving) {
     struct raft_config joint = plan_joint(r, now, 0, leaving);
     for (struct raft_replica *row = joint.replicas; row < joint.replicas + joint.count; row++) {
-        const bool lacks_space = plan_is_limited(r->groups, row->node) || plan_is_full(r->groups, row->node);
+        const bool lacks_space = plan_is_limited(r->groups, row->node) || groups_is_full(r->groups, row->node);
         if ((row->flags & RAFT_VOTER) && lacks_space && !groups_places(r->groups, r->group, row->node)) {
             const bool stays = roles_places_learner(r->groups, r->group, row->node);
             row->flags = stays ? RAFT_VOTER_OLD | RAFT_LEARNER : RAFT_VOTER_OLD;
@@ -259,7 +251,7 @@ bool plan_relies_on_full(const struct replica *r, const struct raft_config *join
             continue;
         }
         with_full.nodes[with_full.count++] = row->node;
-        if (voted && (row->flags & RAFT_VOTER) && plan_is_full(r->groups, row->node)) {
+        if (voted && (row->flags & RAFT_VOTER) && groups_is_full(r->groups, row->node)) {
             continue;
         }
         after.nodes[after.count++] = row->node;
@@ -282,11 +274,11 @@ bool plan_overloads_witness(const struct replica *r, const struct raft_replica *
     if (!leaving || !groups_is_witness(g, learner->node)) {
         return false;
     }
-    if (groups_is_witness(g, leaving->node) || plan_is_full(g, leaving->node)) {
+    if (groups_is_witness(g, leaving->node) || groups_is_full(g, leaving->node)) {
         return false;
     }
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
-        if ((row->flags & RAFT_VOTER) && plan_is_full(g, row->node)) {
+        if ((row->flags & RAFT_VOTER) && groups_is_full(g, row->node)) {
             return true;
         }
     }

@@ -12,7 +12,6 @@ struct goal { /* the voters of the placement */
 struct goal goal_of(const struct replica *r);
 bool goal_has(const struct goal *goal, uint32_t node);
 uint32_t plan_count_voters(const struct raft_config *config);
-bool plan_is_full(const struct groups *g, uint32_t node);
 bool plan_is_limited(const struct groups *g, uint32_t node);
 
 const struct raft_replica *plan_surplus_voter(const struct replica *r, const struct raft_config *config,

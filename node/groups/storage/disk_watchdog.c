@@ -59,6 +59,14 @@ enum disk_state groups_disk_state(const struct groups *g) {
     return state;
 }
 
+bool groups_is_full(const struct groups *g, uint32_t node) {
+    if (node == g->self) {
+        return groups_disk_state(g) == DISK_FULL;
+    }
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    return ping && ping->disk == DISK_FULL;
+}
+
 bool groups_is_unfit(const struct groups *g, uint32_t node) {
     if (node == g->self) {
         return groups_disk_state(g) != DISK_WORKS;

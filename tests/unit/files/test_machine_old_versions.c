@@ -71,6 +71,68 @@ TEST(test_the_last_version_is_kept, world_setup, world_teardown) {
     assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
 }
 
+static void remove_as_person(struct world *w, const char *name, uint8_t version) {
+    struct command c = rm(name);
+    c.keeps_history = true;
+    put(w, name, version);
+    assert_int_equal(apply_status(w, c), 0);
+}
+
+TEST(test_only_a_purge_removes_history, world_setup, world_teardown) {
+    struct world *w = *state;
+    struct command removal = rm("f"), expire = expire_of("f", "f");
+    remove_as_person(w, "f", 1);
+    remove_as_person(w, "f", 2);
+    put(w, "f", 3);
+    put(w, "f", 4);
+    removal.u.rm.removal = REMOVAL_LOW_SPACE;
+    assert_int_equal(apply_status(w, removal), 0);
+    expire.u.old_versions.no_room = true;
+    assert_int_equal(apply_status(w, expire), 0);
+    assert_int_equal(version_status(w, "f", 1), 0);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 2);
+    removal.u.rm.removal = REMOVAL_NOW;
+    assert_int_equal(apply_status(w, removal), 0);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 0);
+}
+
+TEST(test_a_chosen_retention_applies_to_earlier_history, world_setup, world_teardown) {
+    struct world *w = *state;
+    struct command expire = expire_of("f", "f");
+    for (uint8_t v = 1; v <= 3; v++) {
+        remove_as_person(w, "f", v);
+    }
+    keeps(w, "f", 2, 0);
+    w->stamp_ms += 2 * HISTORY_MS;
+    expire.u.old_versions.shortened_ms = HISTORY_MS;
+    assert_int_equal(apply_status(w, expire), 0);
+    assert_int_equal(version_status(w, "f", 1), ERR_NOT_FOUND);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 2);
+}
+
+static bool is_listed_as_history(struct world *w, const char *text) {
+    const struct name n = named(text);
+    const struct query q = {.kind = QUERY_VERSION_TIMES, .name = n, .partition = name_partition(&n)};
+    struct page_reader p = world_page(w, &q);
+    struct list_entry entry;
+    assert_int_equal(page_list_next(&p, &entry), 0);
+    return entry.is_history;
+}
+
+TEST(test_history_takes_a_new_system_part_and_stays_history, world_setup, world_teardown) {
+    struct world *w = *state;
+    struct command c = {.kind = COMMAND_NAME_UPDATE,
+                        .u.update = {named("f"), versioned(1), .change.parts = UPDATE_SYSTEM}};
+    c.u.update.change.to.system = (struct system_part){.details = (const uint8_t *)"key", .details_size = 3};
+    remove_as_person(w, "f", 1);
+    assert_int_equal(apply_status(w, c), ERR_NOT_FOUND);
+    c.u.update.may_be_undo = true;
+    assert_int_equal(apply_status(w, c), 0);
+    assert_true(is_listed_as_history(w, "f"));
+    keeps(w, "f", 2, 0);
+    assert_false(is_listed_as_history(w, "f"));
+}
+
 TEST(test_undo, world_setup, world_teardown) {
     struct world *w = *state;
     const struct command undo = {.kind = COMMAND_NAME_RESTORE, .u.version.name = named("f")};

@@ -64,6 +64,20 @@ TEST(only_what_undo_can_restore_is_kept, tree_setup, world_teardown) {
                      strlen("text"));
 }
 
+TEST(an_old_version_takes_a_new_system_part, tree_setup, world_teardown) {
+    struct world *w = *state;
+    struct fs_path_request update = {FS_PATH_UPDATE, bytes_of("f"), .version = put_text(w, "f"),
+                                     .parts = UPDATE_SYSTEM};
+    update.attributes.system = (struct system_part){.summary = (const uint8_t *)"key", .summary_size = 3};
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_REMOVE, bytes_of("f"), .keeps_history = true});
+    assert_int_equal(path_run(w, update).refusal, FS_NO_ENTRY);
+    update.may_be_undo = true;
+    (void)path_ok(w, update);
+    reap_after(w, DAY_MS);
+    const struct fs_path_request stat = {FS_PATH_STAT, bytes_of("f"), .version = update.version};
+    assert_int_equal(path_ok(w, stat).attributes.system.summary_size, 3);
+}
+
 /* A client's rights may cover only one of the keys. */
 TEST(a_version_belongs_to_its_key, tree_setup, world_teardown) {
     struct world *w = *state;

@@ -55,6 +55,22 @@ static void golden_command(struct golden *g, const char *name, const struct comm
     golden_done(g, "command", name);
 }
 
+static void golden_history_commands(struct golden *g) {
+    const struct name name = name_of("b/k");
+    struct command c = {
+        .kind = COMMAND_NAME_PUT, .keeps_history = true, .u.put = {name, version_of(1), .is_inline = true}};
+    golden_command(g, "name-put-history", &c);
+    c = (struct command){.kind = COMMAND_NAME_RM, .keeps_history = true, .u.rm.name = name};
+    golden_command(g, "name-rm-history", &c);
+    c = (struct command){.kind = COMMAND_NAME_RESTORE, .keeps_history = true, .u.version.name = name};
+    golden_command(g, "name-restore-history", &c);
+    c = (struct command){.kind = COMMAND_NAME_UPDATE,
+                         .u.update = {name, version_of(1), .change.parts = UPDATE_SYSTEM, .may_be_undo = true}};
+    golden_command(g, "name-update-undo", &c);
+    c = (struct command){.kind = COMMAND_OLD_VERSIONS_EXPIRE, .u.old_versions = {name, name, .shortened_ms = 300}};
+    golden_command(g, "expire-history", &c);
+}
+
 static void golden_name_commands(struct golden *g) {
     struct chunk_ref chunks[2] = {{.digest = {{1}}, .size = 1 << 20}, {.digest = {{2}}, .size = 7}};
     struct command c = {.client = 9, .seq = 3, .ack_below = 2, .kind = COMMAND_NAME_PUT};
@@ -295,6 +311,8 @@ static void golden_file_systems(struct golden *g) {
     golden_command(g, "fs-part", &c);
     c = (struct command){.kind = COMMAND_FS, .u.fs = {name, {.op = FS_ROLLBACK_STEP}, .saves_space = true}};
     golden_command(g, "fs-saves-space", &c);
+    c = (struct command){.kind = COMMAND_FS, .u.fs = {name, {.op = FS_REAP}, .shortened_ms = 300}};
+    golden_command(g, "fs-reap-history", &c);
     query_encode(&(const struct query){.kind = QUERY_FS, .name = name, .u.fs = {FS_READDIR, .snapshot = 2, .inode = 3}},
                  &g->buf);
     golden_done(g, "query", "fs");
@@ -695,6 +713,7 @@ static void golden_each(struct golden *g, golden_sink *sink) {
     *g = (struct golden){.sink = sink};
     buf_init(&g->buf, FAMILY_BUF_MAX);
     golden_name_commands(g);
+    golden_history_commands(g);
     golden_old_versions_commands(g);
     golden_clients(g);
     golden_objects(g);

@@ -520,6 +520,34 @@ static inline void clear_fields_of_kinds(struct client_message *m) {
     }
 }
 
+/* Release 0.9.0 has frozen the samples of these messages; see sample_history. */
+static inline void clear_history_of_row(enum client_kind kind, void *row) {
+    if (kind == CLIENT_TIMES_LIST) {
+        ((struct client_entry *)row)->is_history = false;
+    } else if (kind == CLIENT_BUCKETS_REPLY) {
+        struct client_bucket *bucket = row;
+        bucket->drops_undo = bucket->has_history = false;
+        bucket->history_ms = 0;
+    }
+}
+
+static inline void sample_history(struct samples *s) {
+    const struct peer_history history = {HISTORY_MS, 1 << 20, 1 << 30, true};
+    const struct client_entry entry = {.name = {"a", 1}, .ended_ms = 5, .is_history = true};
+    const struct client_bucket bucket = {.name = {"b", 1}, .drops_undo = true, .has_history = true, .history_ms = 7};
+    peer_ping_frame(&(const struct peer_ping){.history = history}, &s->buf);
+    sample_done(s, "peer", "ping", "history", FRAME_PREFIX);
+    peer_usage_frame(&(const struct peer_usage){.node = 7, .history = history}, &s->buf);
+    sample_done(s, "peer", "usage", "history", FRAME_PREFIX);
+    client_encode(&(const struct client_message){.kind = CLIENT_OPEN, .u.open = {.id = 1, .keeps_history = true}},
+                  &s->buf);
+    sample_done(s, "client", "client", "OPEN.history", FRAME_PREFIX);
+    client_encode_rows(&(const struct client_message){.kind = CLIENT_TIMES_LIST}, &entry, 1, &s->buf);
+    sample_done(s, "client", "client", "TIMES_LIST.history", FRAME_PREFIX);
+    client_encode_rows(&(const struct client_message){.kind = CLIENT_BUCKETS_REPLY}, &bucket, 1, &s->buf);
+    sample_done(s, "client", "client", "BUCKETS_REPLY.history", FRAME_PREFIX);
+}
+
 /* Without `later`, the sample is one that the message's first release could send. */
 static inline void sample_client(struct samples *s, enum client_kind kind, bool most, bool later) {
     const struct schema *schema = client_schema(kind);
@@ -552,6 +580,7 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         m.u.put.protects_sse = false;
     } else if (kind == CLIENT_OPEN) {
         m.u.open.plain_only = false;
+        m.u.open.keeps_history = false;
         m.u.open.skips_corrupt = false;
     } else if (kind == CLIENT_SPACE_CHANGES) { /* release 0.6.0 has frozen its later sample */
         m.u.space.stale = false;
@@ -565,6 +594,8 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         CHECK(rows);
         schema_fill(schema->rows, rows, false);
         schema_fill(schema->rows, rows + schema->rows->size, true);
+        clear_history_of_row(kind, rows);
+        clear_history_of_row(kind, rows + schema->rows->size);
         for (size_t i = 0; i < 2 && !later; i++) {
             clear_later_fields(schema->rows, rows + i * schema->rows->size);
         }
@@ -588,6 +619,7 @@ static inline void sample_newest_fields(struct samples *s, enum client_kind kind
         m.u.put.protects_sse = false; /* release 0.4.0 has frozen this sample */
     } else if (kind == CLIENT_OPEN) {
         m.u.open.skips_corrupt = false; /* likewise 0.6.0 */
+        m.u.open.keeps_history = false;
     }
     client_encode(&m, &s->buf);
     sample_done(s, "client", "client", name, FRAME_PREFIX);
@@ -607,6 +639,7 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     sample_fork(&s);
     sample_missing_chunks(&s);
     sample_raft(&s);
+    sample_history(&s);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
         const struct schema *schema = client_schema((enum client_kind)kind);
         if (strstr(client_kind_name((enum client_kind)kind), "RETIRED")) {
