@@ -7,7 +7,7 @@
 unpack "$compat/protocol-16/node.tar.xz"
 start 1
 for bucket in flat tree; do
-    versions=$(shoal 1 ls --versions --json "$bucket/numbers" | jq -r .version)
+    versions=$(shoal 1 ls --versions --json "$bucket/numbers" | jq -r '.[].version')
     echo new | put 1 - "$bucket/numbers" >/dev/null || fail "cannot store"
     expect 0 'a removal' shoal 1 rm "$bucket/numbers"
     for version in $versions; do

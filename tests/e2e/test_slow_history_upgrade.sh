@@ -16,7 +16,7 @@ expect_all_kept() { # N
     local program name version
     for program in "$old" "$new"; do
         for name in $removed; do
-            version=$("$program" ls -d "$work/$1" --versions --json "$name" | jq -r .version)
+            version=$("$program" ls -d "$work/$1" --versions --json "$name" | jq -r '.[].version')
             [ "$("$program" get -d "$work/$1" --version "$version" "$name" - | tail -n 1)" = "$name" ] ||
                 fail "$program cannot read the old version of $name at node $1"
         done

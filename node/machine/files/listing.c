@@ -35,6 +35,7 @@ void list_entry_set(struct list_entry *entry, const struct name_head *head) {
     entry->modified_ms = head->modified_ms;
     entry->digest = head->digest;
     entry->ended_ms = 0;
+    entry->is_history = false;
     entry->kind = ENTRY_CURRENT;
     entry->part = 0;
     entry->content = NULL;

@@ -3,6 +3,7 @@
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/../../e2e/isolated.sh"
 . "$(dirname "$0")/../../e2e/lib.sh"
+e2e=$(realpath "$(dirname "$0")/../../e2e")
 . "$(dirname "$0")/../lib.sh"
 
 found 1 --arcs 2 --replicas 1

@@ -767,12 +767,12 @@ static void corrupt(uint8_t family, const char *name, const uint8_t *bytes, size
 TEST(test_encodings_are_as_checked_in) {
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 140);
+    assert_int_equal(g.count, 146);
     assert_int_equal(g.faults, 0);
 }
 
 TEST(test_commands_withstand_corruption) {
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 140);
+    assert_int_equal(g.count, 146);
 }

@@ -94,7 +94,8 @@ TEST(test_ping) {
                            800,
                            5,
                            30,
-                           {12, {[2] = 200, [3] = 300, [4] = UINT64_MAX}}};
+                           {12, {[2] = 200, [3] = 300, [4] = UINT64_MAX}},
+                           {HISTORY_MS, 1, UINT64_MAX, true}};
     struct peer_ping out;
     enum peer_kind kind;
     peer_ping_frame(&in, &b);
@@ -105,6 +106,7 @@ TEST(test_ping) {
     assert_int_equal(out.epoch, 1);
     assert_int_equal(out.incarnation, UINT64_MAX);
     assert_int_equal(out.used, 3);
+    assert_true(out.history.shortened_ms == HISTORY_MS && out.history.has_waiting_put);
     assert_int_equal(out.wall_ms, PEER_WALL_MAX);
     assert_int_equal(out.led, 4);
     assert_int_equal(out.healthy, UINT32_MAX);

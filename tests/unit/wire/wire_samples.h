@@ -137,6 +137,7 @@ static inline void sample_pings(struct samples *s) {
                              0,
                              0,
                              0,
+                             {0},
                              {0}};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
@@ -166,6 +167,7 @@ static inline void sample_pings(struct samples *s) {
                               0,
                               0,
                               0,
+                              {0},
                               {0}};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
