@@ -14,6 +14,7 @@
 #include "node/base/codec.h"
 #include "node/groups/change_log_internal.h"
 #include "node/groups/groups.h"
+#include "node/groups/health/history_internal.h"
 #include "node/machine/snapshot.h"
 #include "node/groups/storage/backlog_rows_internal.h"
 #include "node/groups/storage/disk_speed_internal.h"
@@ -584,18 +585,7 @@ struct groups {
         uint32_t reading;           /* The arc whose counts are being read, or GROUPS_ROOT. */
     } marks;
 
-    /* history.c */
-    struct {
-        bool has_begun;
-        struct peer_history own;
-        uint64_t shortened_ms;   /* The swarm's. */
-        uint64_t yielding_bytes; /* Of content, in the whole swarm. */
-        uint64_t share;          /* The part of each disk that this content takes. */
-        struct recent_max {
-            uint64_t present, earlier, began_ms;
-        } lone, yields, shares; /* Of the fullest disk's time, and of the two above. */
-        uint64_t waits_until_ms, uncounted_until_ms;
-    } history;
+    struct history_state history;
 
     /* recoding.c */
     struct {

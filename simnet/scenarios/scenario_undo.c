@@ -28,7 +28,7 @@
 #define NIGHTS 60
 #define DUMP_BYTES (24 * MIB / 5) /* The smallest disk has space for 24 MiB. */
 
-enum writer { PROGRAM, PERSON };
+enum undo_author { PROGRAM, PERSON };
 
 struct stored_file {
     char name[USER_NAME_SIZE];
@@ -41,7 +41,7 @@ static const struct fixture_options tight = {.nodes = 3, .bits = 2, .disk_bytes 
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static const struct user_result *request(struct sim_fixture *d, enum writer writer, const char *name,
+static const struct user_result *request(struct sim_fixture *d, enum undo_author writer, const char *name,
                                          struct user_request q) {
     q.keeps_history = writer == PERSON;
     (void)snprintf(q.name, sizeof(q.name), "%s", name);
@@ -57,7 +57,7 @@ static uint64_t new_content(const struct sim_fixture *d) {
     return prng_mix(d->script->seed ^ prng_mix(sim_now_us(d->stage.swarm.sim))) & ~CONTENT_REPEATS;
 }
 
-static struct stored_file store_with(struct sim_fixture *d, enum writer writer, const char *name,
+static struct stored_file store_with(struct sim_fixture *d, enum undo_author writer, const char *name,
                                      struct user_request q) {
     struct stored_file file = {.content = new_content(d), .size = q.size};
     q.kind = USER_PUT;
@@ -69,22 +69,23 @@ static struct stored_file store_with(struct sim_fixture *d, enum writer writer, 
     return file;
 }
 
-static struct stored_file store_briefly(struct sim_fixture *d, enum writer writer, const char *name, uint64_t size) {
+static struct stored_file store_briefly(struct sim_fixture *d, enum undo_author writer, const char *name,
+                                        uint64_t size) {
     return store_with(d, writer, name, (struct user_request){.size = size});
 }
 
-static struct stored_file store(struct sim_fixture *d, enum writer writer, const char *name, uint64_t size) {
+static struct stored_file store(struct sim_fixture *d, enum undo_author writer, const char *name, uint64_t size) {
     const struct stored_file file = store_briefly(d, writer, name, size);
     fixture_run_for(d, LIVED_MS);
     return file;
 }
 
-static void remove_file(struct sim_fixture *d, enum writer writer, const char *name) {
+static void remove_file(struct sim_fixture *d, enum undo_author writer, const char *name) {
     expect_done(d, name, request(d, writer, name, (struct user_request){.kind = USER_REMOVE}));
 }
 
 /* Returns a version that the writer has stored and removed. */
-static struct stored_file leave(struct sim_fixture *d, enum writer writer, const char *name, uint64_t size) {
+static struct stored_file leave(struct sim_fixture *d, enum undo_author writer, const char *name, uint64_t size) {
     const struct stored_file file = store_briefly(d, writer, name, size);
     remove_file(d, writer, name);
     return file;
@@ -277,7 +278,7 @@ void scenario_undo_put_waits(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
         s,
         &(const struct fixture_options){.nodes = replicas, .replicas = replicas, .bits = 2, .disk_bytes = DISK_BYTES});
-    for (enum writer writer = PROGRAM; writer <= PERSON; writer++) {
+    for (enum undo_author writer = PROGRAM; writer <= PERSON; writer++) {
         (void)leave(d, writer, "undo/a", SPACE_BYTES / 3 * 2);
         (void)leave(d, writer, "undo/b", SPACE_BYTES / 3 * 2);
         fixture_run_for(d, MINUTE_MS); /* The next put relies on the counts alone. */
