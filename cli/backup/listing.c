@@ -141,19 +141,28 @@ struct listed_name *listing_decode(const struct catalog_entry *entry) {
     return listed;
 }
 
-int listing_add_bucket(struct shoal *shoal, const char *bucket, bool is_versioned, struct catalog *listing) {
+static int next_version(struct shoal_op *op, bool omits_automatic, const struct shoal_file **ret_file) {
+    int rc;
+    do {
+        rc = shoal_file_next(op, ret_file);
+    } while (rc == 0 && omits_automatic && (*ret_file)->is_automatic);
+    return rc;
+}
+
+static int add_bucket(struct shoal *shoal, const char *bucket, bool is_versioned, bool omits_automatic,
+                      struct catalog *listing) {
     char prefix[SHOAL_BUCKET_MAX + 2];
     const struct shoal_file *file;
     (void)snprintf(prefix, sizeof(prefix), "%s/", bucket);
     struct shoal_op *op = shoal_list(shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
-    int rc = shoal_file_next(op, &file);
+    int rc = next_version(op, omits_automatic, &file);
     while (rc == 0) {
         /* The old versions of a long name are not listed next to it, so continue from any stored earlier. */
         struct listed_name *listed = load(listing, file->name);
         listed->is_versioned = is_versioned;
         do {
             add_version(listed, file);
-            rc = shoal_file_next(op, &file);
+            rc = next_version(op, omits_automatic, &file);
         } while (rc == 0 && strcmp(file->name, listed->name) == 0);
         store(listing, listed);
         listed_name_free(listed);
@@ -168,6 +177,14 @@ int listing_add_bucket(struct shoal *shoal, const char *bucket, bool is_versione
     }
     shoal_op_free(op);
     return rc;
+}
+
+int listing_add_bucket(struct shoal *shoal, const char *bucket, bool is_versioned, struct catalog *listing) {
+    return add_bucket(shoal, bucket, is_versioned, false, listing);
+}
+
+int listing_add_to_save(struct shoal *shoal, const char *bucket, bool is_versioned, struct catalog *listing) {
+    return add_bucket(shoal, bucket, is_versioned, true, listing);
 }
 
 bool status_is_corrupt(int status) {

@@ -24,6 +24,8 @@ struct listed_name {
 /* Adds the names of the bucket to `listing`, under the keys of their files. Only the next functions know its values.
  * CLI_DEGRADED: the whole bucket is lost. */
 int listing_add_bucket(struct shoal *shoal, const char *bucket, bool is_versioned, struct catalog *listing);
+/* The same without automatic versions, which a backup omits: its own snapshots are the history. */
+int listing_add_to_save(struct shoal *shoal, const char *bucket, bool is_versioned, struct catalog *listing);
 /* The caller frees the results. */
 struct listed_name *listing_find(struct catalog *listing, const char *name); /* or NULL */
 struct listed_name *listing_decode(const struct catalog_entry *entry);

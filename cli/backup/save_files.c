@@ -587,7 +587,7 @@ static int list_bucket(struct file_saver *s, const struct shoal_bucket *listed, 
     }
     save_description(s, &bucket);
     if (!bucket.is_fs) {
-        rc = listing_add_bucket(s->params.shoal, bucket.name, bucket.modes.versioning != SHOAL_VERSIONING_OFF, names);
+        rc = listing_add_to_save(s->params.shoal, bucket.name, bucket.modes.versioning != SHOAL_VERSIONING_OFF, names);
     }
     if (rc == CLI_DEGRADED) {
         *s->params.lacks_bucket = true;
@@ -606,7 +606,8 @@ static int list_names(struct file_saver *s, struct catalog *names) {
     int status = 0, rc = CLI_DONE;
     while ((status = shoal_bucket_next(op, &bucket)) == 0) {
         total.files += bucket->files;
-        total.bytes += bucket->bytes + bucket->old_bytes;
+        const bool saves_old = !bucket->is_automatic || bucket->retained > 0;
+        total.bytes += bucket->bytes + (saves_old ? bucket->old_bytes : 0);
         save_end_part(&s->params, "list of", "buckets");
         rc = list_bucket(s, bucket, names);
         save_end_part(&s->params, "bucket", bucket->name);

@@ -135,10 +135,16 @@ void bucket_copy_review(const struct bucket_copy *copy, char out[BUCKET_WARNING_
 /* ---- the target's next description ------------------------------------------------------------------------------ */
 
 static struct shoal_bucket_settings raised_settings(const struct bucket_description *from,
-                                                    const struct bucket_description *to) {
-    struct shoal_bucket_settings settings = to->settings;
-    if (!keeps_less(from, to)) {
+                                                    const struct found_bucket *target) {
+    const struct shoal_bucket_settings automatic = SHOAL_BUCKET_DEFAULTS;
+    struct shoal_bucket_settings settings = target->description.settings;
+    if (!keeps_less(from, &target->description)) {
         return settings;
+    }
+    /* The old versions that it has must not end earlier than they would have. */
+    if (target->has_old_versions && settings.versions == automatic.versions && settings.keep_ms == automatic.keep_ms) {
+        settings.versions = SHOAL_VERSIONS_MAX;
+        settings.keep_ms = SHOAL_HISTORY_MS;
     }
     settings.versions = MAX(settings.versions, from->settings.versions);
     if (expires_earlier(&from->settings, &settings)) {
@@ -260,7 +266,7 @@ static int write_first_settings(const struct bucket_copy *copy, const struct buc
         return CLI_DONE;
     }
     if (copy->target.has_old_versions) {
-        return change_settings(copy, raised_settings(next, to));
+        return change_settings(copy, raised_settings(next, &copy->target));
     }
     return bucket_write_settings(copy->shoal, to->name, &next->settings);
 }
@@ -325,7 +331,7 @@ int bucket_copy_create(struct bucket_copy *copy) {
 
 static int update_target(const struct bucket_copy *copy, struct bucket_description *next) {
     const struct bucket_description *to = &copy->target.description;
-    TRY(change_settings(copy, raised_settings(copy->source, to)));
+    TRY(change_settings(copy, raised_settings(copy->source, &copy->target)));
     if (!to->has_record && copy->source->has_record) {
         return add_record(copy, next);
     }

@@ -9,6 +9,7 @@
 #include "cli/term/parse.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define PERIOD_DIGITS_MAX 5
 #define DAYS_MAX 36500
@@ -21,14 +22,24 @@ static const char *const retention_names[] = {"none", "governance", "compliance"
 static const char *const class_names[] = {"replicated", "coded"};
 static const char *const compression_names[] = {"none", "zstd"};
 
+static bool is_automatic(const char *text) {
+    return text && (strcasecmp(text, "automatic") == 0 || strcasecmp(text, "auto") == 0);
+}
+
 static int take_versions(const char *text, struct shoal_bucket_settings *settings) {
     uint64_t count;
+    if (is_automatic(text)) {
+        return 0;
+    }
     TRY(parse_count(text, 0, SHOAL_VERSIONS_MAX, &count));
     settings->versions = (uint32_t)count;
     return 0;
 }
 
 static int take_keep(const char *text, struct shoal_bucket_settings *settings) {
+    if (is_automatic(text)) {
+        return 0;
+    }
     if (strcasecmp(text, "forever") == 0) {
         settings->keep_ms = 0;
         return 0;
@@ -156,12 +167,20 @@ static void show_duration(FILE *out, uint64_t ms, const char *zero) {
 
 static void show_versions(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
     (void)policy;
-    fprintf(out, "%" PRIu32, bucket->settings.versions);
+    if (bucket->is_automatic) {
+        fputs("automatic", out);
+    } else {
+        fprintf(out, "%" PRIu32, bucket->settings.versions);
+    }
 }
 
 static void show_keep(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
     (void)policy;
-    show_duration(out, bucket->settings.keep_ms, "forever");
+    if (bucket->is_automatic) {
+        fputs("automatic", out);
+    } else {
+        show_duration(out, bucket->settings.keep_ms, "forever");
+    }
 }
 
 static void show_files(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
@@ -222,8 +241,10 @@ static void show_compress(FILE *out, const struct shoal_bucket *bucket, const st
 }
 
 static const struct bucket_setting settings[] = {
-    {"versions", "give the number of old versions to keep, from 0 to 100", show_versions, .take = take_versions},
-    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", show_keep, .take = take_keep},
+    {"versions", "give the number of old versions to keep, from 0 to 100, or automatic", show_versions,
+     .take = take_versions},
+    {"keep", "give the time to keep old versions, such as 12h, 30d, forever or automatic", show_keep,
+     .take = take_keep},
     {"files", "give the maximum number of files, or 0 for no limit", show_files, .take = take_files},
     {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", show_size, .take = take_size},
     {"versioning", "give enabled or suspended; versioning cannot be turned off", show_versioning,
@@ -254,6 +275,31 @@ const char *bucket_setting_key(size_t index) {
         return settings[index].key;
     }
     return index == COUNT_OF(settings) ? "sse" : NULL;
+}
+
+bool bucket_retention_complete(bool was_automatic, const char *versions, const char *keep,
+                               struct shoal_bucket_settings *out) {
+    const struct shoal_bucket_settings automatic = SHOAL_BUCKET_DEFAULTS;
+    if (!versions && !keep) {
+        return true;
+    }
+    if (is_automatic(versions) || is_automatic(keep)) {
+        out->versions = automatic.versions;
+        out->keep_ms = automatic.keep_ms;
+        return !versions || !keep || is_automatic(versions) == is_automatic(keep);
+    }
+
+    /* One value alone must not bring a limit that the user has never chosen. */
+    if (was_automatic && !versions) {
+        out->versions = SHOAL_VERSIONS_MAX;
+    }
+    if (was_automatic && !keep) {
+        out->keep_ms = 0;
+    }
+    if (out->keep_ms == automatic.keep_ms || out->keep_ms == SHOAL_CHOSEN_HOUR_MS) {
+        out->keep_ms = out->versions == automatic.versions ? SHOAL_CHOSEN_HOUR_MS : automatic.keep_ms;
+    }
+    return true;
 }
 
 bool bucket_record_complete(struct shoal_bucket_options *given) {
@@ -293,14 +339,25 @@ const char *bucket_compression_name(int compression) {
     return compression_names[compression];
 }
 
+static void print_retention(struct json_writer *w, const struct shoal_bucket *bucket) {
+    uint32_t versions = bucket->settings.versions;
+    uint64_t keep_seconds = bucket->settings.keep_ms / 1000;
+    if (bucket->is_automatic) {
+        versions = SHOAL_VERSIONS_MAX;
+        keep_seconds = MAX(bucket->history_ms / 1000, 1); /* 0 means for ever */
+    }
+    JSON_PUT(w, json_bool("automatic", bucket->is_automatic), json_uint("versions", versions),
+             json_uint("keep_seconds", keep_seconds));
+}
+
 void bucket_print_members(struct json_writer *w, const struct shoal_bucket *bucket,
                           const struct shoal_storage_policy *policy) {
     const struct shoal_bucket_settings *limits = &bucket->settings;
     const struct shoal_bucket_record *record = &bucket->record;
     JSON_PUT(w, json_text("name", bucket->name), json_uint("files", bucket->files), json_uint("size", bucket->bytes),
-             json_uint("kept_versions", bucket->old_versions), json_uint("kept_size", bucket->old_bytes),
-             json_uint("versions", limits->versions), json_uint("keep_seconds", limits->keep_ms / 1000),
-             json_uint("files_max", limits->files_max), json_uint("size_max", limits->bytes_max),
+             json_uint("kept_versions", bucket->old_versions), json_uint("kept_size", bucket->old_bytes));
+    print_retention(w, bucket);
+    JSON_PUT(w, json_uint("files_max", limits->files_max), json_uint("size_max", limits->bytes_max),
              json_text("class", class_names[policy->storage_class]),
              json_uint("after_seconds", policy->after_ms / 1000),
              json_text("compress", compression_names[policy->compression]));

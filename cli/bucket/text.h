@@ -10,6 +10,8 @@
 #define BUCKET_RULES_NEED_PLAIN \
     "public= and expire= are applied by an S3 gateway, which has no key for an encrypted bucket"
 
+#define BUCKET_AUTOMATIC_ALONE "automatic applies to both versions and keep: give it without a value for the other"
+
 /* The settings that are stored as S3 rules (cli/gateways/s3/buckets/rule_change.h). */
 struct bucket_rule_settings {
     bool sets_public, sets_expiry;
@@ -32,6 +34,10 @@ struct bucket_setting {
 const struct bucket_setting *bucket_setting_named(const char *key, size_t size);
 /* The keys of the settings that 'shoal bucket set' takes, in turn; NULL after the last. */
 const char *bucket_setting_key(size_t index);
+/* Completes settings that have taken the texts of versions= and keep=, each of which is NULL if it was not given.
+ * Returns false if only one of the two is "automatic". */
+bool bucket_retention_complete(bool was_automatic, const char *versions, const char *keep,
+                               struct shoal_bucket_settings *out);
 /* Enables versioning for an object lock. Returns false if it was given as suspended. */
 bool bucket_record_complete(struct shoal_bucket_options *given);
 /* The options of shoal_bucket_update that change what was given, and keep the rest of the record. */

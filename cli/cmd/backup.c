@@ -385,8 +385,9 @@ const struct cli_command command_backup = {
                 "  shoal backup --verify [--json] BACKUP\n",
     .options = options,
     .description = "Adds a snapshot of the running swarm to the directory BACKUP: files with their old versions and\n"
-                   "metadata, bucket settings, spaces and fences. Keys with a lease are left out. Only new content is\n"
-                   "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n"
+                   "metadata, bucket settings, spaces and fences. It omits keys with a lease, and the old versions of\n"
+                   "the automatic 30 days (see 'shoal help bucket'). Only new content is written.\n"
+                   "If the command is interrupted, run it again; earlier snapshots are not affected.\n"
                    "A bucket with layout=fs is saved as it was at one moment.\n\n"
                    "If the swarm has lost the data of a file, the snapshot has all other files, and the command names\n"
                    "the lost versions. An old snapshot that has the last good copy of such a file is not removed.\n"

@@ -49,26 +49,20 @@ static const struct bucket_setting *setting_of(const char *text, const char **re
     return bucket_setting_named(text, (size_t)(equals - text));
 }
 
-/*
- * For a bucket that had neither setting: versions= alone means no time limit, and keep= alone means the maximum number
- * of versions.
- */
-static void complete_retention(const struct bucket_command *c, struct shoal_bucket_settings *settings) {
-    bool versions = false, keep = false;
+/* Returns NULL if the setting is not given. */
+static const char *given_value(const struct bucket_command *c, const char *key) {
     for (int i = FIRST_SETTING; i < c->args->operand_count; i++) {
-        if (strncmp(c->args->operands[i], "versions=", strlen("versions=")) == 0) {
-            versions = true;
-        }
-        if (strncmp(c->args->operands[i], "keep=", strlen("keep=")) == 0) {
-            keep = true;
+        const char *value;
+        if (strcmp(setting_of(c->args->operands[i], &value)->key, key) == 0) {
+            return value;
         }
     }
-    if (keep && !versions) {
-        settings->versions = SHOAL_VERSIONS_MAX;
-    }
-    if (versions && !keep) {
-        settings->keep_ms = 0;
-    }
+    return NULL;
+}
+
+static bool complete_retention(const struct bucket_command *c, bool was_automatic,
+                               struct shoal_bucket_settings *settings) {
+    return bucket_retention_complete(was_automatic, given_value(c, "versions"), given_value(c, "keep"), settings);
 }
 
 static int take_sse(struct bucket_command *c, const char *text) {
@@ -150,6 +144,9 @@ static int check_settings(struct bucket_command *c) {
         }
     }
 
+    if (!complete_retention(c, true, &settings)) {
+        return cli_refuse(c->args, "bucket: " BUCKET_AUTOMATIC_ALONE);
+    }
     if (!bucket_record_complete(&c->record)) {
         return cli_refuse(c->args, "bucket: object-lock= needs versioning=enabled");
     }
@@ -159,19 +156,15 @@ static int check_settings(struct bucket_command *c) {
     return CLI_END;
 }
 
-static void take_settings(const struct bucket_command *c, struct shoal_bucket_settings *settings) {
-    const struct shoal_bucket_settings usual = SHOAL_BUCKET_DEFAULTS;
-    bool has_defaults = settings->versions == usual.versions && settings->keep_ms == usual.keep_ms;
+static void take_settings(const struct bucket_command *c, struct shoal_bucket *bucket) {
     for (int i = FIRST_SETTING; i < c->args->operand_count; i++) {
         const char *value = NULL;
         const struct bucket_setting *setting = setting_of(c->args->operands[i], &value);
         if (setting->take) {
-            (void)setting->take(value, settings);
+            (void)setting->take(value, &bucket->settings);
         }
     }
-    if (has_defaults) {
-        complete_retention(c, settings);
-    }
+    (void)complete_retention(c, bucket->is_automatic, &bucket->settings);
 }
 
 /* Returns false if a delay other than 0 is given for a bucket that is not coded. */
@@ -310,7 +303,7 @@ static int find_bucket(struct bucket_command *c, bool *ret_exists, struct shoal_
     if (rc == 0) {
         *out = *bucket;
     } else {
-        *out = (struct shoal_bucket){.name = c->bucket, .settings = SHOAL_BUCKET_DEFAULTS};
+        *out = (struct shoal_bucket){.name = c->bucket, .settings = SHOAL_BUCKET_DEFAULTS, .is_automatic = true};
     }
     if (ret_exists) {
         *ret_exists = rc == 0;
@@ -321,10 +314,21 @@ static int find_bucket(struct bucket_command *c, bool *ret_exists, struct shoal_
     return cli_report(op, rc);
 }
 
-static void print_kept(const struct shoal_bucket_settings *settings, bool is_fs) {
+static void print_automatic(const struct shoal_bucket *bucket) {
+    const struct shoal_bucket_settings of_programs = SHOAL_BUCKET_DEFAULTS;
+    char lasts[FORMAT_DURATION_MAX];
+    format_rough_duration(bucket->history_ms, lasts);
+    printf("keeps     automatic: old versions for %s at present%s\n", lasts,
+           bucket->history_ms > of_programs.keep_ms ? ", or for 1h after a change by a program" : "");
+}
+
+static void print_kept(const struct shoal_bucket *bucket, bool is_fs) {
+    const struct shoal_bucket_settings *settings = &bucket->settings;
     char lasts[FORMAT_DURATION_MAX];
     format_duration(settings->keep_ms, lasts);
-    if (settings->versions == 0) {
+    if (bucket->is_automatic) {
+        print_automatic(bucket);
+    } else if (settings->versions == 0) {
         puts("keeps     no old versions");
     } else if (is_fs) {
         printf("keeps     all old versions, %s%s\n", settings->keep_ms ? "each for " : "forever",
@@ -406,7 +410,7 @@ static int bucket_stat(struct bucket_command *c) {
            bucket.name, bucket.files, counted_noun(&details, bucket.files), size, bucket.old_versions,
            bucket.old_versions == 1 ? "" : "s", bucket.old_versions == 1 ? "was" : "were", kept);
     if (bucket.record.versioning == SHOAL_VERSIONING_OFF) {
-        print_kept(&bucket.settings, is_file_system(&details));
+        print_kept(&bucket, is_file_system(&details));
     } else if (bucket.record.versioning == SHOAL_VERSIONING_ENABLED) {
         puts("keeps     all versions: versioning is enabled");
     } else {
@@ -539,7 +543,7 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket,
     if (!take_storage(c, &policy)) {
         return cli_refuse(c->args, "bucket: after= needs class=coded");
     }
-    take_settings(c, &bucket->settings);
+    take_settings(c, bucket);
     c->record.size = sizeof(c->record);
     if (sets_rules) {
         TRY(s3_rules_check(c->shoal, c->bucket, c->rules, c->yes));
@@ -784,8 +788,9 @@ static int bucket_run(struct cli_args *args) {
 
 static const struct cli_option options[] = {
     {"json", 0, NULL,
-     "Print {name, files, size, kept_versions, kept_size, versions, keep_seconds, files_max, size_max, class, "
-     "after_seconds, compress} for each bucket. One that was created explicitly adds {created, owner, versioning, "
+     "Print {name, files, size, kept_versions, kept_size, automatic, versions, keep_seconds, files_max, size_max, "
+     "class, after_seconds, compress} for each bucket. One that was created explicitly adds {created, owner, "
+     "versioning, "
      "object_lock}, and a default retention {retention, retention_days, retention_years}. stat adds {layout, sse}, and "
      "{encrypted} for an encrypted bucket. It also adds {public, all_public, expires, expire_days, expiry_stalled, "
      "share_links, rules: [{kind, text}]}, or only rules: null if those are unknown.",
@@ -825,9 +830,11 @@ const struct cli_command command_bucket = {
         "expire=TIME deletes each file TIME after its upload, such as 7d or 1y, while an S3 gateway runs. The\n"
         "default is never. In a bucket with files, a new or shorter TIME prints how many are already due, and\n"
         "needs --yes. Neither setting changes the rules of S3 clients; 'stat' shows those too.\n\n"
-        "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n\n"
-        "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
-        "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"
+        "keep=automatic is the default. A file that a command, a sync or the dashboard replaces or removes\n"
+        "stays for 30 days. S3, the mount, jobs and the libraries keep one old version for an hour. Both\n"
+        "times fall when a disk is over 70% full; 'stat' shows the present time.\n\n"
+        "keep=TIME, such as 12h, 30d or forever, and versions=N, from 0 to 100, keep exactly that for all\n"
+        "clients, even if the disks fill up. In an automatic bucket, versions= alone implies keep=forever,\n"
         "and keep= alone implies versions=100. With 100 versions and a TIME, the 32 newest stay, and the\n"
         "others are thinned so that they cover TIME.\n\n"
         "files=N and size=SIZE set quotas, such as size=500GB; 0 means no limit. Usage is counted every few\n"
@@ -846,7 +853,7 @@ const struct cli_command command_bucket = {
         "compress=zstd compresses the files that are written from now on, where that saves at least an\n"
         "eighth. The default is none. Sizes, digests and quotas refer to the uncompressed content.\n\n"
         "Examples:\n\n"
-        "    shoal bucket set backup keep=30d\n"
+        "    shoal bucket set backup keep=90d\n"
         "    shoal bucket create downloads public=yes expire=7d\n"
         "    shoal bucket create video class=coded\n",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,

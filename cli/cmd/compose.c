@@ -100,5 +100,6 @@ const struct cli_command command_compose = {
         "its digest differs from the one that 'shoal digest' prints for the same content. Then\n"
         "'sync --checksum' treats it as changed, and 'get --resume' starts from the beginning.\n",
     .protects_sse = true,
+    .keeps_history = true,
     .run = compose_run,
 };

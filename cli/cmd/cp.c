@@ -345,6 +345,7 @@ const struct cli_command command_cp = {
                    "Example:\n\n"
                    "    shoal cp docs/report.pdf archive/\n",
     .protects_sse = true,
+    .keeps_history = true,
     .run = cp_run,
 };
 
@@ -374,5 +375,6 @@ const struct cli_command command_mv = {
         "Example:\n\n"
         "    shoal mv archive/report.pdf archive/2026/report.pdf\n",
     .protects_sse = true,
+    .keeps_history = true,
     .run = copy_run,
 };

@@ -705,5 +705,6 @@ const struct cli_command command_put = {
         "    shoal put -r project backup/project/\n"
         "    shoal put --stdin-from backup/project.tar -- tar c project\n",
     .protects_sse = true,
+    .keeps_history = true,
     .run = put_run,
 };

@@ -747,5 +747,6 @@ const struct cli_command command_restore = {
         "    shoal restore --list swarm-backup\n"
         "    shoal restore --overwrite swarm-backup docs/report.pdf\n",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
+    .keeps_history = true,
     .run = restore_run,
 };

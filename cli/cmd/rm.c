@@ -225,12 +225,15 @@ const struct cli_command command_rm = {
                 "  shoal rm [-d DIR] [--bypass-governance] --version V NAME\n",
     .options = options,
     .description =
-        "A removed file is kept for one hour, unless its bucket has another setting or a disk is nearly\n"
-        "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n\n"
+        "By default a removed file stays readable for 30 days, and 'shoal undo' restores it; 'shoal bucket\n"
+        "stat' shows the present time. To erase a secret, use --now, which also works after a plain rm.\n"
+        "A file that was moved also has an old version under its old name.\n"
+        "If one name fails, rm continues with the next.\n\n"
         "In a bucket with versioning, rm adds a delete marker and keeps every version. Removing the marker\n"
         "with --version brings the file back. A version with an object lock cannot be removed.\n\n" FINDING_USAGE
         "\nExamples:\n\n"
         "    shoal rm docs/report.pdf\n"
         "    shoal rm -r --now archive/\n",
+    .keeps_history = true,
     .run = rm_run,
 };

@@ -203,5 +203,6 @@ const struct cli_command command_snapshot = {
         "'rollback' discards every change since the snapshot, and keeps all snapshots. To be able to return,\n"
         "take another one first. Mounts wait meanwhile, and the swarm finishes an interrupted rollback.\n\n"
         "'ls' prints the time, the number of files and directories, their size, and the name.\n",
+    .keeps_history = true,
     .run = snapshot_run,
 };

@@ -232,9 +232,9 @@ const struct cli_command command_sse_key = {
                    "'add' appends a random key to FILE, which it creates if necessary, or prints the key for -. The\n"
                    "first key is the current one, which protects new objects. 'use' makes another key current; run it\n"
                    "when all gateways have that key. Gateways read the file at their start, and on SIGHUP.\n\n"
-                   "'rewrap' changes all stored objects to the current key, without reading their content. It names\n"
-                   "those that keep another key, and then exits with status 1. It can be interrupted and repeated.\n"
-                   "Backups and snapshots still need the old keys.\n\n"
+                   "'rewrap' changes all stored objects and their old versions to the current key, without reading\n"
+                   "their content. It names those that keep another key, and then exits with status 1. It can be\n"
+                   "interrupted and repeated. Backups and snapshots still need the old keys.\n\n"
                    "Never replace FILE with a copy that differs: append the copy's keys, even if names repeat.\n",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = sse_key_run,

@@ -355,5 +355,6 @@ const struct cli_command command_sync = {
         "Examples:\n\n"
         "    shoal sync --delete --exclude '*.o' project backup/project/\n"
         "    shoal sync --back restored backup/project/\n",
+    .keeps_history = true,
     .run = sync_run,
 };

@@ -542,5 +542,6 @@ const struct cli_command command_txn = {
         "    {\"space\": \"bank\", \"then\": [{\"add\": \"anna\", \"by\": -10, \"least\": 0}, {\"add\": \"ben\", "
         "\"by\": 10}]}\n",
     .protects_sse = true,
+    .keeps_history = true,
     .run = txn_run,
 };

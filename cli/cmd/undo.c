@@ -117,10 +117,11 @@ const struct cli_command command_undo = {
     .description =
         "If the name has a current file, that file becomes a kept version, so a second undo restores it.\n"
         "To go further back, use --version or --at. An undo never removes a file: use 'shoal rm' for that.\n\n"
-        "By default a bucket keeps one old version for one hour, or less when a disk is nearly full; see\n"
-        "'shoal bucket stat'. With that default, a version that is replaced within five seconds is not kept\n"
-        "if an older one is. After an accident, first stop the writer, and raise 'keep' with 'shoal bucket set'.\n\n"
+        "By default a bucket keeps old versions for 30 days, but only the last one for an hour after a change\n"
+        "through S3, the mount, a job or a library; see 'shoal help bucket'. After an accident with those,\n"
+        "first stop the writer, and set keep= with 'shoal bucket set'.\n\n"
         "Example:\n\n"
         "    shoal undo docs/report.pdf\n",
+    .keeps_history = true,
     .run = undo_run,
 };

@@ -213,5 +213,6 @@ const struct cli_command command_web = {
         "the logs and reloads the certificate. A change of its files also reloads the certificate. A gateway\n"
         "waits for a node that is not running.\n",
     .encryption = SHOAL_ENCRYPTION_SSE,
+    .keeps_history = true,
     .run = web_run,
 };

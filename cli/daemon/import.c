@@ -246,5 +246,6 @@ const struct cli_command command_import = {
         "or if the directories hold no quorum of some arc; the readable files are still stored, and the\n"
         "output names the arcs and the nodes to add. It is 4 if the only problem is existing names with\n"
         "different content, and 5 if the new swarm is unavailable.\n",
+    .keeps_history = true,
     .run = import_run,
 };

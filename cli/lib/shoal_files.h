@@ -329,6 +329,7 @@ struct shoal_bucket_settings {
     uint64_t files_max, bytes_max; /* the quota; 0: none */
 };
 #define SHOAL_BUCKET_DEFAULTS SHOAL_LITERAL(shoal_bucket_settings, 0, 1, 3600000, 0, 0) /* see HISTORY */
+#define SHOAL_CHOSEN_HOUR_MS 3600001 /* the `keep_ms` for exactly one version and one hour, which is not automatic */
 enum shoal_versioning { SHOAL_VERSIONING_OFF, SHOAL_VERSIONING_ENABLED, SHOAL_VERSIONING_SUSPENDED };
 /* A bucket exists from its first file on, and has a record once shoal_bucket_create has given it one. */
 struct shoal_bucket_record { /* its layout never changes */

@@ -43,6 +43,7 @@ struct cli_command {
     /* Rewrites words of `argv` before they are parsed. May be NULL. */
     void (*respell)(struct cli_args *args);
     bool protects_sse;    /* for shoal_protect_sse */
+    bool keeps_history;   /* for shoal_keep_history: it changes files for a person */
     int encryption;       /* enum shoal_encryption, for its handles */
     bool opens_dir;       /* it opens the data directory itself, so it never defaults to the system node */
     bool local_only;      /* it has no -s; implied by `opens_dir` */

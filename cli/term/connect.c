@@ -102,6 +102,7 @@ static int encryption_of(const struct cli_args *args) {
 static int prepare_handle(struct shoal *s, const struct cli_args *args, int interrupt_fd, bool lazy) {
     TRY(shoal_set_encryption(s, encryption_of(args)));
     shoal_protect_sse(s, args->command && args->command->protects_sse);
+    shoal_keep_history(s, args->command && args->command->keeps_history);
     TRY(shoal_set_interrupt(s, interrupt_fd));
     if (lazy) {
         return 0;

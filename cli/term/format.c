@@ -60,6 +60,15 @@ void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]) {
     }
 }
 
+void format_rough_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]) {
+    static const char digits[] = "0123456789";
+    format_duration(ms, out);
+    char *end = out + strspn(out, digits) + 1;
+    if (*end != '\0') {
+        end[strspn(end, digits) + 1] = '\0';
+    }
+}
+
 size_t format_hidden(const char *text, size_t size) {
     uint32_t point;
     const size_t length = utf8_decode(text, size, &point);

@@ -17,6 +17,7 @@ void format_time(uint64_t ms_since_1970, char out[FORMAT_TIME_MAX]);
 void format_date(int64_t seconds_since_1970, char out[FORMAT_TIME_MAX]); /* also for times before 1970 */
 /* "30d", "1h30m", in the syntax of parse_duration, rounded down to whole seconds. */
 void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]);
+void format_rough_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]); /* the same with at most two units */
 /*
  * If the UTF-8 text starts with a hidden character, returns its size, and otherwise 0. A hidden character is invisible
  * or changes the text direction, so it can make one name look like another.

@@ -23,7 +23,7 @@ struct batch {
     struct worker_pool pool;
     struct progress progress;      /* It has no total, because the changes begin during the listing. */
     char last[SHOAL_NAME_MAX + 1]; /* the previous name, or ""; a name's first entry shows whether it is removed */
-    bool gone, is_selected;
+    bool gone, is_selected, has_job;
     atomic_ullong done;       /* files, without the directories */
     unsigned long long later; /* names without a version from the time of `at_ms` */
     bool is_incomplete;       /* the bucket may have dropped versions of that time */
@@ -31,7 +31,7 @@ struct batch {
 
 struct batch_job {
     struct shoal_change_options options;
-    bool is_directory;
+    bool is_counted; /* It is the first change of a file. */
     char name[SHOAL_NAME_MAX + 1];
 };
 
@@ -39,7 +39,7 @@ static int change_name(void *ctx, struct pool_worker *worker, void *arg) {
     struct batch *b = ctx;
     struct batch_job *job = arg;
     int rc = shoal_finish(b->params->change(worker->shoal, job->name, &job->options));
-    if (rc == 0 && !job->is_directory) {
+    if (rc == 0 && job->is_counted) {
         b->done++;
         progress_finish(&b->progress, (struct progress_amount){.files = 1});
     }
@@ -66,6 +66,7 @@ static bool submit_name(void *ctx, const struct shoal_file *file) {
 
     if (first) {
         b->gone = file->is_old;
+        b->has_job = false;
         b->is_selected = !b->params->planned || finding_removes(b->params->planned, file);
         (void)snprintf(b->last, sizeof(b->last), "%s", file->name);
     }
@@ -80,7 +81,8 @@ static bool submit_name(void *ctx, const struct shoal_file *file) {
     struct batch_job *job = calloc(1, sizeof(*job));
     CHECK(job);
     job->options = options;
-    job->is_directory = file->name[strlen(file->name) - 1] == '/';
+    job->is_counted = !b->has_job && !names_is_folder(file->name);
+    b->has_job = true;
     memcpy(job->name, b->last, sizeof(job->name));
     return pool_submit(&b->pool, job);
 }

@@ -21,12 +21,12 @@
 
 static const char *const suffixes[] = {[REMOVAL_MADE] = "", [REMOVAL_SPARED] = ".spared"};
 
-/* A version that returns gets another revision, so a note does not match its next removal. */
+/* The key changes when a version returns, so a note does not match its next removal. */
 uint64_t removal_key(const struct shoal_file *file) {
     uint8_t numbers[2 * sizeof(uint64_t)];
     struct digest digest;
     put_u64(numbers, file->modified_ms);
-    put_u64(numbers + sizeof(uint64_t), file->revision);
+    put_u64(numbers + sizeof(uint64_t), file->revision / SHOAL_RETURN_STEP);
     const struct digest_part parts[] = {{file->version.bytes, sizeof(file->version)}, {numbers, sizeof(numbers)}};
     digest_of_parts(parts, COUNT_OF(parts), &digest);
     return get_u64(digest.bytes);
@@ -141,7 +141,7 @@ static bool read_note(const char *id, enum removal_kind kind, struct key_set *ou
         return false;
     }
     while ((size = sys_read_all(fd, keys, sizeof(keys))) > 0) {
-        for (size_t i = 0; i < (size_t)size / sizeof(keys[0]); i++) {
+        for (size_t i = 0; i < (size_t)size / sizeof(uint64_t); i++) {
             key_set_add(out, get_u64(keys[i]));
         }
     }

@@ -174,6 +174,11 @@ static void read_setting(struct web_request *r, struct web_bucket_change *change
     change->sets_rules |= setting->take_rule != NULL;
 }
 
+static const char *given_value(struct web_request *r, const json_t *settings, const char *key) {
+    json_t *value = json_object_get(settings, key);
+    return value ? web_value_text(r, value) : NULL;
+}
+
 static void read_settings(struct web_request *r, struct web_bucket_change *change) {
     json_t *settings = json_object_get(r->parameters, "settings");
     json_t *value;
@@ -185,6 +190,10 @@ static void read_settings(struct web_request *r, struct web_bucket_change *chang
         read_setting(r, change, key, web_value_text(r, value));
     }
 
+    if (!bucket_retention_complete(change->bucket.is_automatic, given_value(r, settings, "versions"),
+                                   given_value(r, settings, "keep"), &change->bucket.settings)) {
+        web_fail(r, SHOAL_ERR_INVALID, BUCKET_AUTOMATIC_ALONE);
+    }
     if (!bucket_record_complete(&change->record)) {
         web_fail(r, SHOAL_ERR_INVALID, "object-lock needs versioning to be enabled");
     }

@@ -75,6 +75,7 @@ static int handle_open(struct web_handles *set, const char *key, struct web_hand
         return rc;
     }
 
+    shoal_keep_history(s, true);
     struct web_handle *h = calloc(1, sizeof(*h));
     CHECK(h);
     (void)snprintf(h->key, sizeof(h->key), "%s", key);

@@ -6,6 +6,8 @@ from typing import Any
 
 FOREVER = 2**64 - 1
 RECOVERY_KEY_SIZE = 91
+VERSIONS_MAX = 100
+CHOSEN_HOUR_MS = 3600001
 AGE_UNKNOWN = 2**64 - 1
 KIND_LOCK = 0
 KIND_SEMAPHORE = 1
@@ -297,6 +299,7 @@ class File(Structure):
         ("has_customer_key", c_bool),
         ("is_sealed", c_bool),
         ("raw_content", c_void_p),
+        ("is_automatic", c_bool),
     ]
 
 
@@ -404,6 +407,9 @@ class Bucket(Structure):
         ("old_bytes", c_uint64),
         ("record", BucketRecord),
         ("retained", c_uint64),
+        ("is_automatic", c_bool),
+        ("undo_ms", c_uint64),
+        ("history_ms", c_uint64),
     ]
 
 

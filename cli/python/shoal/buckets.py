@@ -16,11 +16,16 @@ from .file_info import copy_info
 _LAYOUTS = {"flat": _abi.LAYOUT_FLAT, "fs": _abi.LAYOUT_FS}
 _SSE_MODES = {"off": _abi.SSE_OFF, "default": _abi.SSE_DEFAULT, "required": _abi.SSE_REQUIRED}
 _UINT32_MAX = 2**32 - 1
+_HOUR_MS = 3_600_000
+_AUTOMATIC = (1, _HOUR_MS)  # the stored `versions` and `keep_ms`
 
 
 @dataclass(frozen=True)
 class BucketInfo:
-    """A bucket keeps `versions` old versions of each name, for `keep` seconds. For the last three, 0 is no limit."""
+    """A bucket keeps `versions` old versions of a name, for `keep` seconds. For `keep` and the quotas, 0 is no limit.
+
+    In an `automatic` bucket, those two apply to changes by programs. Commands keep old versions for `history` seconds.
+    """
 
     name: str
     created: datetime | None  # None if only its first file has created it
@@ -32,6 +37,12 @@ class BucketInfo:
     keep: float
     max_files: int
     max_size: int
+    automatic: bool
+    history: float | None  # at present; None unless the bucket is automatic
+
+
+def _plain_keep_ms(settings: _abi.BucketSettings) -> int:
+    return _HOUR_MS if settings.keep_ms == _abi.CHOSEN_HOUR_MS else int(settings.keep_ms)
 
 
 def _copy_bucket(bucket: _abi.Bucket) -> BucketInfo:
@@ -43,10 +54,25 @@ def _copy_bucket(bucket: _abi.Bucket) -> BucketInfo:
         old_versions=bucket.old_versions,
         old_size=bucket.old_bytes,
         versions=bucket.settings.versions,
-        keep=bucket.settings.keep_ms / 1000,
+        keep=_plain_keep_ms(bucket.settings) / 1000,
         max_files=bucket.settings.files_max,
         max_size=bucket.settings.bytes_max,
+        automatic=bucket.is_automatic,
+        history=bucket.history_ms / 1000 if bucket.is_automatic else None,
     )
+
+
+def _choose_retention(settings: _abi.BucketSettings, versions: int | None, keep: float | None) -> None:
+    """As for `shoal bucket set`, one value alone brings no limit that the caller has never chosen."""
+    if (settings.versions, settings.keep_ms) == _AUTOMATIC:
+        settings.versions, settings.keep_ms = _abi.VERSIONS_MAX, 0
+    settings.keep_ms = _plain_keep_ms(settings)
+    if versions is not None:
+        settings.versions = _convert.integer("versions", versions, 0, _UINT32_MAX)
+    if keep is not None:
+        settings.keep_ms = _convert.wait_ms("keep", keep) % _abi.FOREVER
+    if (settings.versions, settings.keep_ms) == _AUTOMATIC:
+        settings.keep_ms = _abi.CHOSEN_HOUR_MS
 
 
 def _bucket_name(name: str) -> bytes:
@@ -141,19 +167,24 @@ class Buckets:
         name: str,
         *,
         versions: int | None = None,
-        keep: float | None = None,
+        keep: float | Literal["automatic"] | None = None,
         max_files: int | None = None,
         max_size: int | None = None,
     ) -> None:
-        """Changes the given settings of an existing bucket; see BucketInfo."""
+        """Changes the given settings of an existing bucket; see BucketInfo.
+
+        In an automatic bucket, `versions` alone means no time limit, and `keep` alone means 100 versions.
+        """
+        if keep == "automatic" and versions is not None:
+            raise InvalidError('keep="automatic" cannot have `versions`')
         with self._handle.request("shoal_bucket_list", _bucket_name(name)) as op:
             settings = op.take(
                 "shoal_bucket_next", _abi.Bucket, lambda bucket: _abi.BucketSettings.from_buffer_copy(bucket.settings)
             )
-        if versions is not None:
-            settings.versions = _convert.integer("versions", versions, 0, _UINT32_MAX)
-        if keep is not None:
-            settings.keep_ms = _convert.wait_ms("keep", keep) % _abi.FOREVER
+        if keep == "automatic":
+            settings.versions, settings.keep_ms = _AUTOMATIC
+        elif versions is not None or keep is not None:
+            _choose_retention(settings, versions, keep)
         if max_files is not None:
             settings.files_max = _convert.integer("max_files", max_files)
         if max_size is not None:

@@ -159,5 +159,6 @@ const struct cli_command command_reclaim = {
         "files remain lost, and 5 if the nodes have not finished their check or a rebuild after a minute.\n"
         "The manual page reclaim.md has an example.\n",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
+    .keeps_history = true,
     .run = reclaim_main,
 };

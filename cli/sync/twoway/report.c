@@ -230,19 +230,13 @@ void report_summary(const struct two_way_pass *last, bool is_complete) {
 }
 
 void report_short_retention(struct two_way_pass *pass) {
-    struct shoal_bucket_settings settings = SHOAL_BUCKET_DEFAULTS;
     char name[SHOAL_BUCKET_MAX + 1];
     const struct shoal_bucket *bucket;
     struct shoal_op *op = shoal_bucket_list(pass->up.target_side.shoal, folder_bucket(pass->up.to, name));
     const int rc = shoal_bucket_next(shoal_op_set_timeout(op, LOOKUP_TIMEOUT_MS), &bucket);
-    const bool keeps_all = rc == 0 && bucket->record.versioning == SHOAL_VERSIONING_ENABLED;
-    if (rc == 0) {
-        settings = bucket->settings;
+    if (rc == 0 && !bucket->is_automatic && bucket->undo_ms < DAY_MS) {
+        cli_warning("the bucket %s keeps old versions for less than a day; to keep a month: %s", name,
+                    SHELL_COMMAND(options_of(pass)->args, "bucket set", name, "keep=automatic"));
     }
     shoal_op_free(op);
-    const bool is_short = settings.versions == 0 || (settings.keep_ms > 0 && settings.keep_ms < DAY_MS);
-    if ((rc == 0 || rc == SHOAL_ERR_NOT_FOUND) && is_short && !keeps_all) {
-        cli_warning("the bucket %s keeps old versions for less than a day; to keep a month: %s", name,
-                    SHELL_COMMAND(options_of(pass)->args, "bucket set", name, "versions=100", "keep=30d"));
-    }
 }

@@ -28,11 +28,6 @@ int folder_prepare_bucket(const struct transfer *t);
 int folder_create_encrypted(struct tree_options *options, const struct tree_side *from, const struct tree_side *to,
                             bool *ret_is_new);
 
-/* new_bucket.c: the first is for a bucket that the run has just created. The second is for a listed target, whose
- * bucket the first put may create. It prints no error. */
-void new_bucket_note(const struct tree_options *options, const struct bucket_description *bucket);
-void new_bucket_note_if_missing(const struct transfer *t);
-
 /* remote_records.c: fetches the metadata that listings leave out: of directories, hard links, and the entries that are
  * also in `local`. Prints errors and returns an exit code. */
 int remote_records_load(struct transfer *t, struct tree_entries *entries, const struct tree_entries *local);

@@ -52,12 +52,6 @@ static int find_target_and_key(struct bucket_check *check, const struct tree_sid
     return bucket_find(to->shoal, folder_bucket(to->tree->root, name), &check->copy.target);
 }
 
-static int create_bucket(struct bucket_check *check) {
-    TRY(bucket_copy_create(&check->copy));
-    new_bucket_note(check->options, &check->copy.target.description);
-    return CLI_DONE;
-}
-
 int folder_create_encrypted(struct tree_options *options, const struct tree_side *from, const struct tree_side *to,
                             bool *ret_is_new) {
     struct bucket_check check = {.options = options};
@@ -69,7 +63,7 @@ int folder_create_encrypted(struct tree_options *options, const struct tree_side
     }
     *ret_is_new = bucket_is_missing(&check.copy.target) && !check.copy.target.has_old_versions;
     if (rc == CLI_DONE && *ret_is_new && !options->dry_run) {
-        rc = create_bucket(&check);
+        rc = bucket_copy_create(&check.copy);
     }
     release_buckets(&check);
     return rc;
@@ -79,7 +73,7 @@ int folder_create_encrypted(struct tree_options *options, const struct tree_side
 static int create_plain(struct bucket_check *check) {
     struct tree *target = check->options->bucket.target;
     check->source.description.key_id = (struct shoal_key_id){0};
-    const int rc = create_bucket(check);
+    const int rc = bucket_copy_create(&check->copy);
     if (rc != CLI_DONE) {
         cli_error("%s: cannot create the bucket of %s like its source; retry, or create it with 'shoal bucket create'",
                   check->options->command, target->root);

@@ -423,7 +423,6 @@ int folder_examine(struct transfer *t) {
     }
     TRY(folder_check_pair(t));
     TRY(folder_prepare_bucket(t));
-    new_bucket_note_if_missing(t);
     plan->stages = false;
     if (plan->delete_extra && changes_a_type(t)) {
         TRY(folder_find_layout(t->target_side.tree, &plan->stages));

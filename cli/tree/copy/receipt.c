@@ -17,7 +17,7 @@
 #define LOOKUP_WAIT_MS 1000 /* for a lookup that needs more arcs than the change */
 #define BUCKET_WAIT_MS 2000 /* likewise, before the change */
 #define STAT_WAIT_MS 5000   /* for one that needs the same arc, so that the change would wait too */
-#define BRIEF_MS 10000      /* the five seconds of `shoal help undo`, and a margin for this machine's clock */
+#define BRIEF_MS 10000      /* the longest life of a version that is not kept, and a margin for this clock */
 #define PAGE_ENTRIES 1000
 #define PAGE_MS 2000
 #define BUCKETS_MAX 1000
@@ -38,8 +38,10 @@ static void read_bucket(struct receipt *r) {
     if (rc == SHOAL_PENDING) {
         return;
     }
-    if (rc == 0 && bucket->record.versioning != SHOAL_VERSIONING_ENABLED) {
-        r->keeps_no_versions = bucket->settings.changed_ms != 0 && bucket->settings.versions == 0;
+    if (rc == 0 && !r->has_other_buckets) {
+        r->has_retention = true;
+        r->is_automatic = bucket->is_automatic;
+        r->undo_ms = bucket->undo_ms;
     }
     r->is_missing_bucket = rc == SHOAL_ERR_NOT_FOUND && strcmp(r->bucket, "default") != 0;
     shoal_op_free(r->bucket_lookup);
@@ -92,7 +94,17 @@ void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
+static bool share_bucket(const char *name, const char *other) {
+    char bucket[SHOAL_BUCKET_MAX + 1], other_bucket[SHOAL_BUCKET_MAX + 1];
+    names_bucket(name, bucket);
+    names_bucket(other, other_bucket);
+    return strcmp(bucket, other_bucket) == 0;
+}
+
 void receipt_add_removed(struct receipt *r, const char *name) {
+    if (r->replaced_names[0][0] != '\0' && !share_bucket(name, r->replaced_names[0])) {
+        r->has_other_buckets = true;
+    }
     if (r->replaced < RECEIPT_NAMES_MAX) {
         (void)snprintf(r->replaced_names[r->replaced], NAMES_TEXT_SIZE, "%s", name);
     }

@@ -33,7 +33,11 @@ struct receipt {
     /* Of the destination's bucket: */
     char bucket[SHOAL_BUCKET_MAX + 1];
     struct shoal_op *bucket_lookup;
-    bool is_new_bucket, is_missing_bucket, keeps_no_versions;
+    bool is_new_bucket, is_missing_bucket;
+    bool has_other_buckets; /* Some of the removed names are not in it. */
+    bool has_retention;     /* The next two are known. */
+    bool is_automatic;
+    uint64_t undo_ms;
     char similar_bucket[SHOAL_BUCKET_MAX + 1];
 };
 

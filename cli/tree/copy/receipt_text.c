@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "cli/term/shell_text.h"
 #include "cli/tree/copy/receipt.h"
@@ -28,11 +29,16 @@ static bool begin_line(const struct receipt *r, const char *verb, uint64_t files
     return true;
 }
 
+static bool keeps_nothing(const struct receipt *r) {
+    return r->has_retention && r->undo_ms == 0;
+}
+
 static void print_undo(const struct receipt *r, const char *place, const char *back) {
     const char *names[RECEIPT_NAMES_MAX + 1] = {0};
     char version[HEX_SIZE(VERSION_SIZE)], verb[sizeof("undo --version ") + sizeof(version)] = "undo";
-    if (r->keeps_no_versions) {
-        fputs("; the bucket keeps no old versions", stderr);
+    if (keeps_nothing(r)) {
+        fputs(r->is_automatic ? "; the disks are too full for old versions" : "; the bucket keeps no old versions",
+              stderr);
         return;
     }
     if (r->args->command == &command_mv && !back) { /* An undo alone would leave the moved files without a name. */
@@ -101,6 +107,19 @@ void receipt_print_fetched(const struct receipt *r, const char *path) {
     }
 }
 
+static void print_readable(const struct receipt *r) {
+    char lasts[FORMAT_DURATION_MAX];
+    if (!r->has_retention) {
+        fputs("; still readable", stderr);
+    } else if (r->undo_ms == SHOAL_FOREVER) {
+        fputs("; readable without a time limit", stderr);
+    } else {
+        format_rough_duration(r->undo_ms, lasts);
+        fprintf(stderr, "; readable for %s", lasts);
+    }
+    fputs(" (rm --now erases)", stderr);
+}
+
 static void print_folder_undo(const struct receipt *r, const char *folder, const char *removal) {
     if (removal[0] == '\0') {
         fprintf(stderr, "; to list what an undo would restore: %s", SHELL_COMMAND(r->args, "undo -rn", folder));
@@ -122,9 +141,14 @@ void receipt_print_removed(const struct receipt *r, const char *folder, const ch
     if (r->is_missing_bucket) {
         fprintf(stderr, "; the empty bucket '%s' is gone too", r->bucket);
     }
-    if (is_final) {
-        fputs("; this cannot be undone", stderr);
-    } else if (folder && !r->keeps_no_versions) {
+    if (is_final || (r->is_missing_bucket && !r->has_other_buckets)) {
+        fputs("; this cannot be undone\n", stderr);
+        return;
+    }
+    if (!keeps_nothing(r)) {
+        print_readable(r);
+    }
+    if (folder && !keeps_nothing(r)) {
         print_folder_undo(r, folder, removal);
     } else {
         print_undo(r, NULL, NULL);

@@ -14,6 +14,7 @@
 #include "cli/term/shell_text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "cli/term/name_args.h"
 #include "node/base/thinning.h"
 #include "node/system/system.h"
@@ -146,35 +147,46 @@ struct timed_listing {
     bool is_one_file; /* the prefix is its name. The caller fails if it is missing, so that needs no warning. */
     struct timed_version *versions; /* those that may have been current at that time */
     size_t count, capacity;
-    uint32_t version_limit; /* of the bucket */
+    uint32_t version_limit; /* of the bucket; automatic versions have their own */
     bool is_incomplete;
     bool warns_of_thinning; /* the bucket thins its versions, and no warning has been printed yet */
     bool warns_of_undo;     /* the same for a version that undo has restored, which hides its absence */
     /* The name whose versions are being listed: */
     char name[SHOAL_NAME_MAX + 1];
-    uint32_t kept_count;
-    bool reaches_back; /* it is a directory, or one of its versions was stored by that time */
-    bool has_later;    /* it is a file, and one of its versions was stored after that time */
-    bool is_found;     /* one of its versions is in `versions` */
+    uint32_t kept_count, automatic_count; /* the second is a part of the first */
+    bool reaches_back;                    /* it is a directory, or one of its versions was stored by that time */
+    bool has_later;                       /* it is a file, and one of its versions was stored after that time */
+    bool is_found;                        /* one of its versions is in `versions` */
 };
 
 static const char *and_others(const struct timed_listing *s) {
     return s->is_one_file ? "" : ", and possibly other files,";
 }
 
-/* A name with only later versions is new, unless it has so many that the bucket may have dropped an earlier one. */
+/* A name with only later versions is new, unless it has so many that the bucket may have dropped an earlier one. An
+ * automatic version outlasts the later ones of programs, so it does not show that those are complete. */
+static bool may_have_dropped_version(const struct timed_listing *s) {
+    const bool is_at_limit = s->kept_count - s->automatic_count >= s->version_limit;
+    if (s->name[0] == '\0' || s->is_found) {
+        return false;
+    }
+    if (!s->reaches_back) {
+        return is_at_limit || s->automatic_count >= SHOAL_VERSIONS_MAX;
+    }
+    return is_at_limit && s->has_later && s->automatic_count > 0;
+}
+
 static void finish_name(struct timed_listing *s) {
     if (s->has_later && !s->is_found && s->params->each_later) {
         s->params->each_later(s->params->ctx, s->name);
     }
-    const bool may_be_dropped = s->name[0] != '\0' && !s->reaches_back && s->kept_count >= s->version_limit;
-    if (may_be_dropped && !s->is_incomplete && !s->is_one_file) {
+    if (may_have_dropped_version(s) && !s->is_incomplete && !s->is_one_file) {
         cli_warning("%s, and possibly other files, may be missing: the bucket keeps no version of it from that "
                     "time; see 'shoal help bucket'",
                     s->name);
         s->is_incomplete = true;
     }
-    s->kept_count = 0;
+    s->kept_count = s->automatic_count = 0;
     s->reaches_back = s->has_later = s->is_found = false;
 }
 
@@ -212,6 +224,7 @@ static bool collect(void *ctx, const struct shoal_file *file) {
     }
     if (file->is_old) {
         s->kept_count++;
+        s->automatic_count += file->is_automatic;
     }
     const bool is_later = file->modified_ms > s->at_ms && file->name[strlen(file->name) - 1] != '/';
     s->reaches_back |= !is_later;
@@ -316,6 +329,8 @@ static int read_retention(struct shoal *shoal, const char *name, struct timed_li
     int rc = shoal_bucket_next(op, &bucket);
     const struct shoal_bucket_settings settings = rc == 0 ? bucket->settings : (struct shoal_bucket_settings){0};
     const struct shoal_bucket_settings *b = &settings;
+    const bool is_automatic = rc == 0 && bucket->is_automatic;
+    const uint64_t history_ms = is_automatic ? bucket->history_ms : UINT64_MAX;
     const bool keeps_all = rc == 0 && bucket->record.versioning == SHOAL_VERSIONING_ENABLED;
     int exit_code = CLI_DONE;
 
@@ -328,10 +343,17 @@ static int read_retention(struct shoal *shoal, const char *name, struct timed_li
     }
 
     s->version_limit = keeps_all ? UINT32_MAX : b->versions;
-    s->warns_of_thinning = !keeps_all && thinning_applies(b->versions, b->keep_ms);
-    const bool may_have_expired = b->keep_ms > 0 && s->at_ms + b->keep_ms < sys_wall_ms();
+    s->warns_of_thinning = !keeps_all && (is_automatic || thinning_applies(b->versions, b->keep_ms));
+    const bool may_have_expired = b->keep_ms > 0 && s->at_ms + MIN(b->keep_ms, history_ms) < sys_wall_ms();
     s->is_incomplete = !keeps_all && (b->versions == 0 || may_have_expired);
-    if (s->is_incomplete && !s->is_one_file) {
+    if (!s->is_incomplete || s->is_one_file) {
+        return 0;
+    }
+    if (is_automatic) {
+        cli_warning("bucket %s may no longer keep a version of that time, if a program has changed its file or a disk "
+                    "has filled up, so files may be missing; see 'shoal help bucket'",
+                    name);
+    } else {
         format_duration(b->keep_ms, lasts);
         cli_warning("bucket %s keeps %u old version%s of a file%s%s, so files that have changed since that time "
                     "may be missing; see 'shoal help bucket'",

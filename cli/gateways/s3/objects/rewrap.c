@@ -32,11 +32,13 @@ static int store_wrapped(struct s3_rewrap *w, struct http_arena *arena, const ch
         w->rewrapped++;
     }
 
-    /* A version that is kept only for undo cannot be updated, but can become current again. */
+    /* An old version that the swarm cannot update can still become current again. */
     if (rc == SHOAL_ERR_NOT_FOUND) {
         const int found = shoal_finish(shoal_stat(w->shoal, name, &object->version));
         if (found == 0) {
-            return report_unchanged(w, name, object, "it is kept for undo; let it expire, or use 'shoal rm --version'");
+            return report_unchanged(w, name, object,
+                                    "it is kept for undo in a file system, or the swarm's upgrade is not final; repeat "
+                                    "this later, or use 'shoal rm --version'");
         }
         return found;
     }

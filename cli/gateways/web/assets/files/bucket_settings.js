@@ -1,7 +1,7 @@
 /** The dialogs that create a bucket and change its settings. */
 import { api } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { sentence, visible } from '../lib/format.js';
+import { duration, sentence, visible } from '../lib/format.js';
 import { link } from '../lib/route.js';
 import { dialogFooter, openDialog } from '../ui/dialog.js';
 import { amountField, choiceField, textField } from '../ui/fields.js';
@@ -39,6 +39,8 @@ function valuesOf(bucket) {
     const [lock, period = ''] = settings['object-lock'].split(':');
     return {
         ...settings,
+        retention: bucket.automatic ? 'automatic' : 'chosen',
+        versions: String(bucket.versions),
         public: bucket.all_public ? 'yes' : bucket.public === false ? 'no' : 'other',
         expire: String(bucket.expire_days || ''),
         files: String(Number(settings.files) || ''),
@@ -59,11 +61,12 @@ function settingsOf(values) {
     /** @type {(name: string, whenEmpty: string) => string} */
     const amount = (name, whenEmpty) => values[name] ? `${values[name]} ${values[`${name}-unit`]}` : whenEmpty;
     const lock = values['object-lock'];
+    const automatic = values.retention === 'automatic';
     return {
         public: values.public,
         expire: values.expire ? `${values.expire} days` : 'never',
-        versions: values.versions,
-        keep: amount('keep', 'forever'),
+        versions: automatic ? 'automatic' : values.versions,
+        keep: automatic ? 'automatic' : amount('keep', 'forever'),
         versioning: values.versioning,
         'object-lock': lock === 'on' || lock === 'off' ? lock : `${lock}:${amount('period', '')}`,
         files: values.files || '0',
@@ -99,8 +102,29 @@ function ruleFields(values) {
         amountField('expire', 'Delete files after', ['days'], values, { min: 1, max: 36500, placeholder: 'Never' }));
 }
 
-/** @param {Values} values */
-function allFields(values) {
+/**
+ * @param {Bucket} bucket
+ * @param {Values} values
+ */
+function retentionFields(bucket, values) {
+    const automatic = bucket.automatic ? `Automatic: ${duration(bucket.keep_seconds * 1000)} at present` : 'Automatic';
+    const menu = choiceField('retention', 'Retention', { automatic, chosen: 'As given here' }, values.retention);
+    const limits = [
+        amountField('versions', 'Old versions to keep', ['per file'], values, { max: 100, required: true }),
+        amountField('keep', 'Keep each for', Object.keys(SECONDS), values, { min: 1, placeholder: 'Forever' }),
+    ];
+    const select = /** @type {HTMLSelectElement} */ (menu.querySelector('select'));
+    for (const limit of limits) {
+        limit.addEventListener('input', () => {
+            select.value = 'chosen';
+        });
+    }
+    return [menu, ...limits];
+}
+
+/** @param {Bucket} bucket */
+function allFields(bucket) {
+    const values = valuesOf(bucket);
     /** @type {(name: string, label: string, choices: Values) => HTMLElement} It offers "off" only while that holds. */
     const menu = (name, label, choices) =>
         choiceField(name, label, { ...values[name] === 'off' && { off: 'Off' }, ...choices }, values[name]);
@@ -108,8 +132,7 @@ function allFields(values) {
     return [
         ruleFields(values),
         group('Replaced and removed files',
-            amountField('versions', 'Old versions to keep', ['per file'], values, { max: 100, required: true }),
-            amountField('keep', 'Keep each for', time, values, { min: 1, placeholder: 'Forever' }),
+            ...retentionFields(bucket, values),
             menu('versioning', 'Versioning', { enabled: 'Enabled: keep all versions', suspended: 'Suspended' }),
             menu('object-lock', 'Object lock',
                 { on: 'On request', governance: 'Governance: owners can bypass', compliance: 'Compliance: no bypass' }),
@@ -136,9 +159,9 @@ function ruleList({ rules = [] }) {
  * @param {Values} changed
  * @returns {string[]} The effects that no later change can undo, other than those of an expiry.
  */
-function lastingEffects({ settings, keep_seconds: oldSeconds }, values, changed) {
+function lastingEffects({ settings, versions: oldVersions, keep_seconds: oldSeconds }, values, changed) {
     const seconds = Number(values.keep) * SECONDS[values['keep-unit']];
-    const keepsLess = Number(values.versions) < Number(settings.versions)
+    const keepsLess = (changed.keep === 'automatic' && oldVersions > 0) || Number(values.versions) < oldVersions
         || (seconds || Infinity) < (oldSeconds || Infinity);
     const lock = changed['object-lock'];
     return [
@@ -169,7 +192,7 @@ export function editSettings(bucket, onChange) {
     const before = valuesOf(bucket);
     openForm({
         title: `Settings of ${name}`,
-        body: h('div', { class: 'settings' }, ruleList(bucket), allFields(before)),
+        body: h('div', { class: 'settings' }, ruleList(bucket), allFields(bucket)),
         confirm: 'Save',
         submit: async (values, close) => {
             const settings = changedSettings(before, values);
@@ -198,7 +221,7 @@ export function editSettings(bucket, onChange) {
 /** @param {Bucket} bucket */
 export function showSettings(bucket) {
     openDialog(`Settings of ${bucket.name}`,
-        h('fieldset', { class: 'settings', disabled: true }, allFields(valuesOf(bucket))), dialogFooter('Close'))
+        h('fieldset', { class: 'settings', disabled: true }, allFields(bucket)), dialogFooter('Close'))
         .scrollTo(0, 0); // The focus is on the last button.
 }
 

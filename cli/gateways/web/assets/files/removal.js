@@ -1,7 +1,7 @@
 /** Removes files and folders, and restores exactly the versions that were removed. */
 import { api, hasCode } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { count } from '../lib/format.js';
+import { count, duration } from '../lib/format.js';
 import { openForm } from '../ui/form.js';
 import { toast } from '../ui/toast.js';
 import { Batch } from './batch.js';
@@ -44,6 +44,9 @@ function retention(session, bucket) {
     const { versions, keep, versioning } = bucket?.settings ?? {};
     if (session.s3_key && versioning !== 'enabled') {
         return 'Without versioning, an S3 key cannot undo this.';
+    }
+    if (bucket?.automatic && versioning !== 'enabled') {
+        return `The bucket keeps removed files for ${duration(bucket.keep_seconds * 1000)} at present.`;
     }
     if (versioning === 'enabled' || (versions !== '0' && keep === 'forever')) {
         return 'The bucket keeps removed files, so you can restore them.';

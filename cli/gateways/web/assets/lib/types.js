@@ -96,6 +96,8 @@
  * @property {number} kept_versions
  * @property {number} kept_size
  * @property {number} size_max
+ * @property {boolean} automatic
+ * @property {number} versions
  * @property {number} keep_seconds
  * @property {number} after_seconds
  * @property {boolean | null} public
