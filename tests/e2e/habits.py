@@ -231,26 +231,6 @@ class Surprises(InDirectory):
         self.assertEqual(piped("shoal sync alpha synced")[1], "")
         self.assertIn("--back", typed("shoal sync synced down", 1))
 
-    def test_sync_notes_the_retention_of_a_new_bucket(self):
-        self.assertNotIn("keeps", typed("shoal sync -n alpha noted"))
-        screen = typed("shoal sync alpha noted/a")
-        self.assertIn("new bucket noted keeps 1 old version of a file for 1h", screen)
-        follow(screen)
-        for words in "alpha noted/b", "-q alpha unnoted", "--json alpha unnoted-json":
-            self.assertNotIn("keeps", typed("shoal sync " + words))
-        self.assertEqual(piped("shoal sync alpha unnoted-pipe")[1], "")
-
-        piped("shoal bucket create noted-all versioning=enabled")
-        piped("shoal put a.txt noted-all/")
-        for words, kept in (
-            ("noted noted-plain", "1 old version of a file for 1h"),
-            ("--bucket-settings noted noted-2", "100 old versions of a file for 30d"),
-            ("--bucket-settings noted-all noted-too", "all old versions"),
-        ):
-            screen = typed("shoal sync --folders " + words)
-            self.assertEqual(screen.count("new bucket"), 1, screen)
-            self.assertIn(f"{words.split()[-1]} keeps {kept}", screen)
-
     def test_a_misspelled_bucket(self):
         piped("shoal put b.txt docs/")
         follow(typed("shoal put a.txt dcos/"))
@@ -398,6 +378,28 @@ class ClosingLines(InDirectory):
         self.assertIn("keeps no old versions", typed("shoal put b.txt forgetful/a.txt"))
         self.assertIn("keeps no old versions", typed("shoal rm forgetful/a.txt"))
         self.assertIn("cannot be undone", typed("shoal rm --now forgetful/b.txt"))
+
+    def test_rm_prints_how_long_a_file_stays_readable(self):
+        for number, (setting, text) in enumerate(
+            (
+                ("keep=automatic", r"readable for \d+[dhms]"),
+                ("keep=90m", "readable for 1h30m"),
+                ("versions=1 keep=1h", "readable for 1h "),
+                ("versions=3", "readable without a time limit"),
+                ("versioning=enabled", "readable without a time limit"),
+            )
+        ):
+            name = f"readable-{number}/a.txt"
+            piped(f"shoal bucket create readable-{number} {setting}")
+            piped(f"shoal put a.txt {name}")
+            self.assertRegex(typed(f"shoal rm {name}"), text)
+            piped(f"shoal rm --now {name}")
+            piped(f"shoal undo {name}", 3)
+        piped("shoal bucket create unreadable versions=0")
+        piped("shoal put a.txt unreadable/ && shoal put a.txt readable-1/")
+        self.assertIn(
+            "still readable", typed("shoal rm unreadable/a.txt readable-1/a.txt")
+        )
 
     def test_silence(self):
         for line in (

@@ -8,6 +8,8 @@ s/\b[0-9a-f]{8,}\b/ID/g
 s/[0-9.]+ ([KMGT]i)?B of [0-9.]+ [KMGT]iB/USED of CAPACITY/g
 s/^free +[0-9.]+ [KMGT]iB (.*) node [0-9]+/free SIZE \1 NODE/
 s/^(access key|secret key|created by) .*/\1 VALUE/
+# The automatic retention depends on the free space of the disk.
+s/(readable|automatic: old versions) for [0-9dhms]+/\1 for DURATION/
 s/ for [0-9]+ (ms|s|min)\b/ for DURATION/g
 s#(/home/[a-z]+|/[^ ]*/shoal-e2e\.[^/ ]+/home)\b#HOME#g
 s/[[:blank:]]+/ /g

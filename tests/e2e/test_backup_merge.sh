@@ -142,7 +142,8 @@ equal "a conflict is as private as its file" "$(shoal 2 stat --json "$(shoal 2 l
     "$(shoal 2 stat --json share/secret | jq -e .mode)"
 equal "a space has both sides" "$(shoal 2 kv get config both), $(shoal 2 kv get "$conflicts" both), $(shoal 2 kv get config only1), $(shoal 2 kv get config only2)" \
     'value 2, value 1, value 1, value 2'
-equal "an existing bucket gets its settings" "$(shoal 2 bucket stat --json plain | jq -c '[.compress, .versions]')" '["zstd",3]'
+equal "an existing bucket gets its settings, but no lower limit for its old versions" \
+    "$(shoal 2 bucket stat --json plain | jq -c '[.compress, .automatic, .versions]')" '["zstd",false,100]'
 must_be_same 2 plain/large "$work/large"
 
 must put_text 2 "$history" edited

@@ -44,7 +44,7 @@ shoal rm --now once || fail "the restored file cannot be removed"
 shoal undo never 2>err && fail "what never was comes back"
 grep -q "no such version is kept" err || fail "undo of nothing: $(cat err)"
 
-shoal put second a
+shoal rm --now a && shoal put large a && shoal put second a
 version=$(shoal ls --versions --json a | jq -r '.[] | select(.kept) | .version')
 shoal get --version "$version" a got >/dev/null || fail "cannot fetch a version that was replaced"
 cmp -s got large || fail "a version that was replaced is another"
@@ -176,7 +176,7 @@ refused 1 "parent directory does not exist" "a destination without a parent" sho
 [ "$(shoal ls /)" = "default/
 photos/" ] || fail "buckets: $(shoal ls /)"
 [ "$(bucket photos '[.files, .size, .kept_versions]')" = "[10,18,0]" ] || fail "photos holds: $(shoal bucket stat photos)"
-shoal bucket create counted layout=fs || fail "cannot create a file system"
+shoal bucket create counted layout=fs keep=1h || fail "cannot create a file system"
 shoal put first counted/folder/file
 shoal bucket stat counted | grep -q '^holds  *2 files and directories,' || fail "counted: $(shoal bucket stat counted)"
 shoal bucket stat counted | grep -q '^keeps  *all old versions, each for 1h$' || fail "counted: $(shoal bucket stat counted)"

@@ -25,6 +25,27 @@ class Buckets(Case):
         c.remove_bucket(self.name)
         self.assertRaises(FileNotFoundError, c.bucket, self.name)
 
+    def test_automatic_and_chosen_retention(self):
+        c = self.client
+
+        def retention(**settings):
+            c.set_bucket(self.name, **settings)
+            b = c.bucket(self.name)
+            return b.automatic, b.versions, b.keep
+
+        c.create_bucket(self.name)
+        self.assertEqual(retention(max_files=9), (True, 1, 3600))
+        self.assertGreater(c.bucket(self.name).history, 3600)
+        for text in "abc":
+            c.put(self.file, text)
+        self.assertEqual(c.bucket(self.name).old_versions, 1)
+        self.assertEqual(retention(versions=1, keep=3600), (False, 1, 3600))
+        self.assertEqual(retention(max_files=8), (False, 1, 3600))
+        self.assertIsNone(c.bucket(self.name).history)
+        self.assertEqual(retention(keep="automatic"), (True, 1, 3600))
+        self.assertEqual(retention(keep=60), (False, 100, 60))
+        self.assertRaises(shoal.InvalidError, c.set_bucket, self.name, versions=2, keep="automatic")
+
     def test_encrypted_bucket(self):
         c, key = self.client, shoal.generate_bucket_key()
         c.create_bucket(self.name, key=key)

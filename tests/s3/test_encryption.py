@@ -363,7 +363,7 @@ def test_a_master_key_is_retired(keyless: Any, small: Swarm, tmp_path: pathlib.P
     small.shoal("sse-key", "use", path, "new")
     both = path.read_text()
     reload(both)
-    assert left_behind() == ["open", "undo"]
+    assert left_behind() == ["open"]
     upload.complete()
     reload(both.replace(old_line, ""))
     reload("not a key")

@@ -407,6 +407,7 @@ REPLACE(const char *, shoal_error, void) { return "the modelled request has fail
 REPLACE(bool, shoal_is_remote, const struct shoal *s) { return false; }
 REPLACE(int, shoal_set_interrupt, struct shoal *s, int fd) { return 0; }
 REPLACE(void, shoal_protect_sse, struct shoal *s, bool protects) {}
+REPLACE(void, shoal_keep_history, struct shoal *s, bool keeps) {}
 REPLACE(uint64_t, shoal_skip_corrupt, struct shoal *s, bool skips) { return 0; }
 REPLACE(void, shoal_close, struct shoal *s) {}
 REPLACE(void, cli_disconnect, const struct cli_args *args, struct shoal *s) {}

@@ -485,6 +485,37 @@ function removalTests() {
 }
 
 function settingsTests() {
+    test('a removal has the automatic retention, which an admin can leave and choose again', async () => {
+        const retention = async () => {
+            const { automatic, versions, keep_seconds: seconds } = await swarm.json(['bucket', 'stat', 'kept']);
+            return automatic || [versions, seconds];
+        };
+        await swarm.put('kept/other', 'x');
+        await swarm.put('kept/f', 'first');
+        await swarm.put('kept/f', 'second');
+        await visit(page, 'files?path=kept/');
+        await button(page, 'Remove f').click();
+        await dialog(page).getByText('days at present').waitFor();
+        await confirm('Remove');
+        assert.equal((await swarm.json(['ls', '--versions', 'kept/f'])).length, 2);
+
+        await visit(page, 'files');
+        await button(page, 'Settings kept').click();
+        await dialog(page).locator('[name=versions]').fill('1');
+        await dialog(page).locator('[name=keep]').fill('1');
+        await dialog(page).locator('[name=keep-unit]').selectOption('hours');
+        await button(page, 'Save').click();
+        await confirm('Change');
+        assert.deepEqual(await retention(), [1, 3600]);
+
+        await visit(page, 'files');
+        await button(page, 'Settings kept').click();
+        await dialog(page).locator('[name=retention]').selectOption('automatic');
+        await button(page, 'Save').click();
+        await confirm('Change');
+        assert.equal(await retention(), true);
+    });
+
     test('a bad bucket setting shows its error, and a good one is saved', async () => {
         await swarm.put('limited/file', 'text');
         await visit(page, 'files');

@@ -21,6 +21,7 @@ awk -F ' [|] ' -v name="$name" '
     /^(#|$)/ { next }
     $2 == "" || $3 !~ /^(corrected|reworded|dropped|internal): ./ { print "FAIL  no check or no valid reason: " $0 >"/dev/stderr"; exit 1 }
     $1 == name { print $2 }' "$here/expected_failures.txt" >"$tree/expected"
+awk -F ' [|] ' -v name="$name" '$1 == name && $4 != "by timing" { print $2 }' "$here/expected_failures.txt" >"$tree/required"
 cat "$here/record.sh" >>"$tree/tests/e2e/lib.sh"
 touch "$tree/failed"
 
@@ -34,4 +35,4 @@ fi
 [ "$status" -eq 0 ] || exit "$status"
 while read -r check; do
     grep -qF -- "$check" "$tree/failed" || { echo "FAIL  expected_failures.txt lists a check that passes: $check"; exit 1; }
-done <"$tree/expected"
+done <"$tree/required"
