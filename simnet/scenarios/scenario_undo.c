@@ -25,6 +25,8 @@
 #define MOVED_MS 180000
 #define REWRITES 130
 #define VERSIONS_KEPT 100
+#define REBUILT_MIB 47
+#define FILES_PER_MIB 8
 #define NIGHTS 60
 #define DUMP_BYTES (24 * MIB / 5) /* The smallest disk has space for 24 MiB. */
 
@@ -380,15 +382,22 @@ void scenario_undo_small_disk(struct script *s) {
 
 /* ---- moves ------------------------------------------------------------------------------------------------------- */
 
-/* Stores files of 1 MiB, which spread over the arcs, and returns the last one. */
-static struct stored_file store_many(struct sim_fixture *d, const char *folder, uint32_t count, bool removes) {
-    struct stored_file file = {0};
-    for (uint32_t i = 0; i < count; i++) {
+/* Stores small files, which spread evenly over the arcs, and returns the first one. */
+static struct stored_file store_many(struct sim_fixture *d, const char *folder, uint32_t mib, bool removes) {
+    const uint64_t size = MIB / FILES_PER_MIB;
+    struct stored_file first = {0};
+    for (uint32_t i = 0; i < mib * FILES_PER_MIB; i++) {
         char name[USER_NAME_SIZE];
         (void)snprintf(name, sizeof(name), "%s/%" PRIu32, folder, i);
-        file = removes ? leave(d, PERSON, name, MIB) : store_briefly(d, PERSON, name, MIB);
+        const struct stored_file file = store_briefly(d, PERSON, name, size);
+        if (removes) {
+            remove_file(d, PERSON, name);
+        }
+        if (i == 0) {
+            first = file;
+        }
     }
-    return file;
+    return first;
 }
 
 static void join_small(struct sim_fixture *d, uint32_t node) {
@@ -436,15 +445,16 @@ static bool is_never_paused(struct sim_fixture *d, uint64_t for_ms) {
 }
 
 /* Four disks are about 80% full, so three cannot hold everything. */
-void scenario_undo_rebuild(struct script *s) {
+static void lose_fourth_node(struct script *s, bool drains) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){.nodes = 4, .bits = 5, .disk_bytes = DISK_BYTES, .out_after_ms = 20000});
     const uint32_t live = 10 + s->seed % 20;
     (void)store_many(d, "live", live, false);
-    (void)store_many(d, "gone", 48 - live, true);
+    const struct stored_file oldest = store_many(d, "gone", REBUILT_MIB - live, true);
     fixture_run_for(d, NOTICED_MS);
+    script_require(s, s->failed || is_readable(d, &oldest), "the four disks keep all old versions");
     expect_verdict_ok(d, "with old versions on four disks");
-    if (s->seed % 2 == 0) {
+    if (drains) {
         script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 4, false) == 0, "old versions prevent a drain");
         swarm_node(&d->stage.swarm, 4)->leaving = true;
     } else {
@@ -456,6 +466,11 @@ void scenario_undo_rebuild(struct script *s) {
         script_expect(s, s->failed || fixture_count_votes(d, node) == 32, "node %" PRIu32 " lacks an arc", node);
     }
     fixture_end(d);
+}
+
+void scenario_undo_rebuild(struct script *s) {
+    lose_fourth_node(s, true);
+    lose_fourth_node(s, false);
 }
 
 /* ---- long runs --------------------------------------------------------------------------------------------------- */

@@ -40,7 +40,7 @@ static bool has_paused_arc(const struct groups *g) {
 static uint64_t own_time_ms(const struct groups *g) {
     const struct disk_space space = disk_space(g->params.disk);
     uint64_t time_ms = history_time_ms(disk_used_bytes(g->params.disk), space.usable_bytes);
-    if (time_ms < HISTORY_MS && has_paused_arc(g)) {
+    if (groups_is_full(g, g->self) || (time_ms < HISTORY_MS && has_paused_arc(g))) {
         return 0;
     }
     if (space.metadata_size_bytes > 0) {
@@ -75,13 +75,12 @@ static struct disk_report report_from(enum disk_state disk, uint64_t used_bytes,
                                 .history = history};
 }
 
-/* The last ping of a node that is unreachable says nothing about the present. */
 static struct disk_report report_of(const struct groups *g, uint32_t node) {
     if (node == g->self) {
         return report_from(groups_disk_state(g), disk_used_bytes(g->params.disk), history_for_ping(g));
     }
     const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
-    if (!ping || !peers_alive(g->params.peers, node)) {
+    if (!ping) {
         return (struct disk_report){0};
     }
     return report_from(ping->disk, ping->used, ping->history);
@@ -250,7 +249,8 @@ uint64_t history_yielding_part(const struct groups *g, uint64_t used_bytes) {
 
 bool history_relieves_self(const struct groups *g) {
     const uint64_t used_bytes = disk_used_bytes(g->params.disk), freed_bytes = history_yielding_part(g, used_bytes);
-    if (!history_is_scarce(g) || freed_bytes == 0) {
+    const bool is_reported = g->history.own.shortened_ms == HISTORY_MS; /* Otherwise the next review decides. */
+    if (freed_bytes == 0 || (is_reported && !history_is_scarce(g))) {
         return false;
     }
     const uint64_t usable_bytes = disk_space(g->params.disk).usable_bytes + freed_bytes;

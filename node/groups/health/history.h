@@ -15,7 +15,7 @@ bool history_drops_undo(const struct groups *g);
 
 /* The estimated part of a node's used bytes that such buckets hold for old versions. */
 uint64_t history_yielding_part(const struct groups *g, uint64_t used_bytes);
-/* Whether old versions are expiring now, and this node will have ample space afterwards. */
+/* For a node that lacks space: whether old versions are about to expire, and it will have ample space afterwards. */
 bool history_relieves_self(const struct groups *g);
 /* Whether old versions may soon free `size` bytes. If so, other nodes learn that a put is waiting. */
 bool history_await_space(struct groups *g, uint64_t size);
