@@ -14,6 +14,7 @@
 #include "node/base/codec.h"
 #include "node/groups/change_log_internal.h"
 #include "node/groups/groups.h"
+#include "node/groups/health/history_internal.h"
 #include "node/machine/snapshot.h"
 #include "node/groups/storage/backlog_rows_internal.h"
 #include "node/groups/storage/disk_speed_internal.h"
@@ -584,6 +585,8 @@ struct groups {
         uint32_t reading;           /* The arc whose counts are being read, or GROUPS_ROOT. */
     } marks;
 
+    struct history_state history;
+
     /* recoding.c */
     struct {
         struct arc_recoding *arcs;       /* Indexed by group; NULL until an arc has outdated marks. */
@@ -966,6 +969,8 @@ bool reconcile_goes_on(const struct replica *r, struct member_domain without);
 bool replica_caught_up(const struct raft_status *status, uint64_t id);
 
 /* balance.c: moves leadership toward the placement */
+/* A witness or a learner has every arc whatever its capacity, so its disk is no reason to give up old versions. */
+bool balance_limits_space(const struct groups *g, uint32_t node);
 void balance_fire(struct timer *timer);
 /* Makes a leader with a full disk transfer its leadership as soon as another voter is ready. Returns false if the disk
  * is not full, no voter has caught up, or no majority has space for a command with these traits. */
