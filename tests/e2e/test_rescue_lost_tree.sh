@@ -56,6 +56,7 @@ stop_node 1
 start 1
 refuses_all "after a restart"
 run shoal 1 bucket set "$tree" sse=default
+run shoal 1 bucket set "$tree" sse=off
 refuses_all "after a change of the bucket"
 
 expect 0 "the removal of the bucket" shoal 1 bucket rm "$tree"
