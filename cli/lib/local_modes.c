@@ -10,6 +10,7 @@
 #include "node/base/file_record.h"
 #include "node/base/posix_acl.h"
 #include "node/base/time_units.h"
+#include "node/system/libc.h"
 
 int shoal_local_attributes(const char *path, struct shoal_attributes *out) {
     uint8_t acl[FS_ACL_MAX];

@@ -87,6 +87,9 @@ refused 2 "invalid access key: it ends with a space" "a padded access key" impor
 for secret in '"pass"word' 'pass#word==' "'password\"" 'p\0303\0244ssword'; do
     expect 0 "a secret may be $secret" import "$secret" padded --replace
 done
+row=$(shoal 1 kv get s3-system/config key/padded | jq -c '.secret_key = "password "')
+expect 0 "a padded secret as release 0.9.0 has stored it" shoal 1 kv put s3-system/config key/padded "$row"
+[ "$(shoal 1 key show padded --secret --json | jq .secret_key)" = '"password "' ] || fail "that key is lost"
 expect 0 "the remedy" import 'pass word\r\n' padded --replace
 expect 0 "blank lines around a secret" import '\n \npass word\n \t\n\n' padded
 refused 4 "another secret" "another secret" import 'password' abc
