@@ -106,30 +106,22 @@ static void get_entropy(uint8_t out[KEYRING_ENTROPY_SIZE]) {
 }
 
 int shoal_set_encryption(struct shoal *s, int encryption) {
-    static const struct client_keyring without_threads = {.load = load_key,
-                                                          .get_entropy = get_entropy,
-                                                          .master_keys = &lib_master_keys,
-                                                          .refuses_plain_text = true,
-                                                          .hasher = &lib_serial_hasher};
+    static const struct client_keyring without_threads = {
+        .load = load_key, .get_entropy = get_entropy, .master_keys = &lib_master_keys, .hasher = &lib_serial_hasher};
     static const struct client_keyring keyrings[] = {
         [SHOAL_ENCRYPTION_KEYS] = {.load = load_key,
                                    .get_entropy = get_entropy,
                                    .master_keys = &lib_master_keys,
-                                   .refuses_plain_text = true,
                                    .hasher = &lib_threaded_hasher},
-        [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal = NO_KEY_HERE, .refuses_plain_text = true},
+        [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal = NO_KEY_HERE},
         [SHOAL_ENCRYPTION_READ_ONLY] = {.refusal = "this server holds no key, so it only serves the ciphertext; write "
                                                    "with the shoal command on a machine that has the key",
                                         .reads_ciphertext = true},
         [SHOAL_ENCRYPTION_SSE_WRITES] = {.refusal = NO_KEY_HERE,
                                          .master_keys = &lib_master_keys,
-                                         .refuses_plain_text = true,
                                          .only_encrypts = true,
                                          .get_entropy = get_entropy},
-        [SHOAL_ENCRYPTION_SSE] = {.refusal = NO_KEY_HERE,
-                                  .master_keys = &lib_master_keys,
-                                  .refuses_plain_text = true,
-                                  .get_entropy = get_entropy}};
+        [SHOAL_ENCRYPTION_SSE] = {.refusal = NO_KEY_HERE, .master_keys = &lib_master_keys, .get_entropy = get_entropy}};
 
     if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_SSE) {
         return lib_set_error(ERR_INVALID, "shoal_set_encryption: give a handle, and a value of enum shoal_encryption");

@@ -11,7 +11,7 @@
  * WAITING. Functions that take results block until there is one. With a wait limit (shoal_op_set_wait) they return
  * SHOAL_PENDING instead, and shoal_op_notify reports when to call again. Any number of operations may be in progress on
  * one handle. They share one connection, and a request is sent at the latest when any function of the handle waits.
- * A request on a file may first need a lookup of its bucket (shoal_encryption.h).
+ * Only with a bucket key, master keys or shoal_protect_sse may a request first need a lookup (shoal_encryption.h).
  *
  * RESULTS belong to their operation, and are valid until the next call with that operation. Later releases may append
  * members to result structs, so do not allocate them or depend on their size.

@@ -159,8 +159,7 @@ int shoal_finish(struct shoal_op *op);
 void shoal_op_free(struct shoal_op *op);
 /* The message for the error that the last call with this operation returned. */
 const char *shoal_op_error(const struct shoal_op *op);
-/* After a success: NULL, or a line for the user. A put has one if its bucket began to encrypt while it sent plain
- * text. It is valid until the operation is freed. */
+/* After a success: NULL, or a line for the user. It is valid until the operation is freed. */
 const char *shoal_op_warning(const struct shoal_op *op);
 /* Fails the operation unless it ends within this time from now: with SHOAL_ERR_UNSURE if it has sent a change, else
  * with SHOAL_ERR_TIMEOUT. Returns `op`. */

@@ -47,10 +47,9 @@ struct shoal_op *shoal_check_plain(struct shoal *s, const char *name);
  * SHOAL_ERR_DENIED, unless `raw` is set. Sizes are those of the plain text, except with SHOAL_ENCRYPTION_READ_ONLY and
  * SHOAL_ENCRYPTION_CIPHERTEXT. A file that a transaction stores counts as a put.
  *
- * In a bucket with sse=default or sse=required, a change that would add plain text fails with SHOAL_ERR_DENIED before
- * any content is sent: a put without master keys, an upload in parts, a composition, or a copy of a plain file from
- * another bucket. A change therefore waits for a lookup of its bucket, as in an encrypted one. Without master keys, one
- * lookup serves for a second. SHOAL_ENCRYPTION_READ_ONLY and SHOAL_ENCRYPTION_CIPHERTEXT make no such check. */
+ * In a bucket with sse=default or sse=required, a change that would add plain text fails with SHOAL_ERR_DENIED: a put
+ * without master keys, an upload in parts, a composition, a copy of a plain file from another bucket, or a write
+ * through shoal_fs.h. With sse=default, the nodes exempt `as_object` and SHOAL_ENCRYPTION_CIPHERTEXT. */
 
 /* Whether the handle uses master keys, and one of those variables is set. */
 bool shoal_has_master_keys(struct shoal *s);

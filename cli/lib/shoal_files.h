@@ -369,7 +369,7 @@ struct shoal_key_id { /* identifies the key of an encrypted bucket; all zeros: n
 enum shoal_sse {
     SHOAL_SSE_UNCHANGED,
     SHOAL_SSE_OFF,
-    SHOAL_SSE_DEFAULT, /* clients with a master key encrypt, and plain text never replaces an encrypted object */
+    SHOAL_SSE_DEFAULT, /* new files must be encrypted; see shoal_encryption.h */
     SHOAL_SSE_REQUIRED /* plain text is always refused; only for the layout flat */
 };
 

@@ -708,6 +708,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .more = put_wants,
                                                                  .done = put_ended,
                                                                  .ctx = c});
+    put_composes(c->put, params->kind);
     put_stays_flat(c->put);
 
     c->request = *params;

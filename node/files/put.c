@@ -130,6 +130,9 @@ void put_fail(struct files_put *p, int status, const char *remedy) {
     if (status == ERR_NO_BUCKET && !p->params.as_object) {
         remedy = FILES_LOST_TREE; /* No other bucket needs a record. */
     }
+    if (status == ERR_DENIED && !remedy && p->params.plain_only && !p->params.as_object) {
+        remedy = put_plain_text_remedy(p);
+    }
     if (remedy) {
         files_fail(&p->result, status, p->params.verb, p->text, p->text_size, remedy);
     } else {
@@ -192,7 +195,6 @@ static void put_report(struct files_put *p) {
     p->reported = true;
     leftover_begin(&p->leftover, groups_leftover_bytes(p->files->params.groups), MIN(p->size, INLINE_MAX));
     if (!p->abandoned) {
-        put_warn_if_plain(p);
         p->refs++;
         p->params.done(p->params.ctx, &p->result);
         put_unref(p);

@@ -63,7 +63,9 @@ struct files_put {
     /* put_modes.c */
     bool replaces;   /* put_replace() set its condition, not the client */
     bool moves;      /* it removes `source` in the same transaction */
-    bool imports;    /* some stored chunks come from another bucket */
+    bool composes;   /* its content comes from stored files */
+    bool copies;     /* from one such file, with its attributes */
+    bool imports;    /* some of those files are in another bucket */
     bool stays_flat; /* it cannot continue in a bucket with the layout fs */
     struct move_source source;
     enum quota_use quota_use;
@@ -103,7 +105,7 @@ struct files_put {
     /* put_target.c */
     enum put_target target;
     void (*target_checked)(struct files_put *p);
-    bool awaits_kind; /* the warning of a success depends on a pending read of the bucket */
+    bool awaits_kind; /* a success waits for a pending read of the bucket, so that the next put knows its quota */
 };
 
 /* ---- put.c ---- */
@@ -178,8 +180,8 @@ enum bucket_operation put_operation(const struct files_put *p);
 bool put_needs_key(const struct files_put *p);
 /* Whether the status may be that of the removal with which an earlier attempt used up the key. */
 bool put_was_withdrawn(const struct files_put *p, int status);
-/* Adds a warning to the result if the put has stored plain text in a bucket that encrypts by default. */
-void put_warn_if_plain(struct files_put *p);
+/* The error text for ERR_DENIED from the bucket's kind. */
+const char *put_plain_text_remedy(const struct files_put *p);
 /* Returns the error text, or NULL for the status's default. */
 const char *put_remedy(const struct files_put *p, int status);
 

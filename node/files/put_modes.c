@@ -5,6 +5,11 @@ void put_stays_flat(struct files_put *p) {
     p->stays_flat = true;
 }
 
+void put_composes(struct files_put *p, enum files_composition kind) {
+    p->composes = true;
+    p->copies = kind == FILES_COPY || kind == FILES_MOVE;
+}
+
 void put_imports(struct files_put *p) {
     p->imports = true;
 }

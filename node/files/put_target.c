@@ -50,20 +50,30 @@ static void kind_cached(void *ctx, int status) {
     put_unref(p);
 }
 
-/* A leader confirms one round of reads at a time. So the guard goes first, and one query serves both the warning and
+static bool leader_knows(struct groups *g, enum bucket_operation operation) {
+    return operation <= BUCKET_OP_PUT_PLAIN || groups_has_feature(g, FEATURE_SSE_GUARD);
+}
+
+/* A leader confirms one round of reads at a time. So the guard goes first, and one query serves both the cache and
  * the quota. That query then ends no later than the command. */
 void put_send_guarded(struct files_put *p, struct command *command, groups_command_cb *done) {
     struct groups *g = p->files->params.groups;
     const enum bucket_operation operation = put_operation(p);
-    const struct query guard = {.kind = QUERY_PUT_GUARD, .name = p->name, .u.operation = (uint8_t)operation};
+    const enum bucket_operation guarded = leader_knows(g, operation) ? operation : BUCKET_OP_PUT_PLAIN;
+    const struct query guard = {.kind = QUERY_PUT_GUARD, .name = p->name, .u.operation = (uint8_t)guarded};
     const bool is_allowed = files_knows_allowed(p->files, &p->name, operation);
     CHECK(p->target == TARGET_UNCHECKED && !p->cut);
     struct group_call *call = groups_command_once(g, groups_of(g, name_position(&p->name)), command, &p->params.key,
                                                   FILES_TIMEOUT_MS, done, p);
     groups_call_guard(call, &guard, !is_allowed);
-    if (!is_allowed) {
-        p->awaits_kind = true;
-        p->refs++;
-        policy_refresh(p->files, &p->name, kind_cached, p);
+    if (is_allowed) {
+        return;
     }
+    if (guarded != operation) {
+        groups_call_hold(call);
+        files_check_allowed(p->files, &p->name, operation, groups_call_resume, call);
+    }
+    p->awaits_kind = true;
+    p->refs++;
+    policy_refresh(p->files, &p->name, kind_cached, p);
 }

@@ -604,7 +604,7 @@ typedef struct query request; /* Shortens the tables. */
 
 static const struct field name_fields[] = {F_OWN(request, name, field_any_name)};
 static const struct field put_guard_fields[] = {F_OWN(request, name, field_any_name),
-                                                F_RANGE(request, u.operation, 0, BUCKET_OP_PUT_PLAIN)};
+                                                F_RANGE(request, u.operation, 0, BUCKET_OP_ADD_LINK)};
 static const struct field version_fields[] = {F_OWN(request, name, field_any_name), F_FIXED(request, u.version)};
 static const struct field list_fields[] = {F_OWN(request, name, field_prefix), F_UINT(request, partition),
                                            F_WHOLE(after_codec), F_UINT(request, limit)};

@@ -38,8 +38,8 @@
  * passes sealed files on unchanged, as a restore does. Any other sealed file is stored only in a bucket with the key of
  * its seal.
  *
- * A PUT with `protects_sse` fails if it would replace an SSE object with plain text. The RESULT of any PUT warns of
- * plain text in a bucket that encrypts by default.
+ * A PUT with `protects_sse` fails if it would replace an SSE object with plain text. With `plain_only`, so does a
+ * request that would bring plain text into a bucket that encrypts by default.
  *
  * A client that acts for a person sets `keeps_history`; see node/files/HISTORY.md. It leaves that out for a node below
  * SOCKET_HISTORY, and a node sends no such client the fields about history.

@@ -137,6 +137,8 @@ static void expect_refused(struct raw_client *c, const char *name, int status) {
 
 static void expect_refusals(struct sim_fixture *d) {
     create_bucket(d, 1, "required", (struct bucket_kind){.sse = BUCKET_SSE_REQUIRED});
+    create_bucket(d, 1, "usual", (struct bucket_kind){.sse = BUCKET_SSE_DEFAULT});
+    create_bucket(d, 1, "usual-tree", (struct bucket_kind){.layout = LAYOUT_FS, .sse = BUCKET_SSE_DEFAULT});
     create_bucket(d, 1, "keyed", (struct bucket_kind){.key_id = {1}});
     create_bucket(d, 1, "tree", (struct bucket_kind){.layout = LAYOUT_FS});
     for (uint32_t node = 1; node <= 3; node++) {
@@ -144,6 +146,8 @@ static void expect_refusals(struct sim_fixture *d) {
         put_encrypted(c, "flat/object");
         put_encrypted(c, "tree/object");
         expect_refused(c, "required/file", ERR_DENIED);
+        expect_refused(c, "usual/file", ERR_DENIED);
+        expect_refused(c, "usual-tree/file", ERR_DENIED);
         expect_refused(c, "keyed/file", ERR_ENCRYPTED);
         expect_refused(c, "flat/object", ERR_DENIED);
         expect_refused(c, "tree/object", ERR_DENIED);

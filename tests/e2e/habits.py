@@ -81,14 +81,14 @@ def requests():
     )
 
 
-def relay_in_one_trip(listener, name, lookups, last):
-    """Holds the responses back until so many requests have had the name. Returns the requests after `last`."""
+def relay_in_one_trip(listener, first, last):
+    """Holds the responses back from the request with `first` to that with `last`. Returns the later requests."""
     with listener.accept()[0] as client, socket.socket(socket.AF_UNIX) as node:
         node.connect(os.environ["SHOAL_DATA"] + "/shoal.sock")
         sent = b""
         with contextlib.suppress(ConnectionError):
             while True:
-                holds = 0 < sent.count(name) < lookups
+                holds = first in sent and last not in sent
                 source = select.select(
                     [client] if holds else [client, node], [], [], 30
                 )[0][0]
@@ -417,20 +417,18 @@ class ClosingLines(InDirectory):
         piped("shoal put a.txt b.txt requests/")
         before = requests()
         typed("shoal put a.txt requests/ && shoal get requests/a.txt new")
-        self.assertEqual(
-            requests() - before, Counter(bucket_key=1, put=1, stat=1, buckets=1, get=1)
-        )
+        self.assertEqual(requests() - before, Counter(put=1, stat=1, buckets=1, get=1))
         before = requests()
         typed("shoal get requests/a.txt requests/b.txt .")  # It replaces both.
         self.assertEqual(requests() - before, Counter(get=2, losses=1))
 
-    def test_the_lookups_of_a_put_share_one_round_trip(self):
+    def test_lookups_share_the_round_trip_of_the_put(self):
         piped("shoal put a.txt trips/ && echo CONTENT >a.txt")
         with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor() as pool:
             listener.bind("shoal.sock")
             listener.listen()
             listener.settimeout(30)
-            later = pool.submit(relay_in_one_trip, listener, b"trips", 3, b"CONTENT")
+            later = pool.submit(relay_in_one_trip, listener, b"trips", b"CONTENT")
             self.assertIn("replaced 1;", typed("shoal put -d . a.txt trips/a.txt"))
             self.assertNotIn(b"trips", later.result())
 

@@ -8,7 +8,9 @@ export HOME="$work/home" XDG_CONFIG_HOME="$work/config"
 holds() { # WHAT FILTER COMMAND...
     local what=$1 filter=$2
     shift 2
-    "$@" | jq -e "$filter" >/dev/null || fail "$what: $("$@")"
+    run "$@"
+    [ "$status" -eq 0 ] || fail "$what: exit status $status: $(cat "$work/stderr")"
+    [ "$(jq "$filter" "$work/stdout")" = true ] || fail "$what: $(cat "$work/stdout")"
     ok "$what"
 }
 

@@ -38,16 +38,14 @@ for bucket in "flat" "files layout=fs"; do
     "$SHOAL" bucket create $bucket >said || fail "bucket create $bucket"
 done
 
-# No content leaves the client before it knows whether the bucket encrypts. That response serves for a second, so on a
-# busy machine each file of a series may need its own.
 for bucket in implicit flat files; do
-    sends "bucket_key=1 put=1" put tree/10 "$bucket/small"
-    sends "bucket_key=1 put=1" put large "$bucket/large"
-    sends "bucket_key=1 put=1" put --if-absent tree/10 "$bucket/new"
-    sends "bucket_key=1 put=1" put - "$bucket/small" <tree/11
+    sends put=1 put tree/10 "$bucket/small"
+    sends put=1 put large "$bucket/large"
+    sends put=1 put --if-absent tree/10 "$bucket/new"
+    sends put=1 put - "$bucket/small" <tree/11
 done
-sends "bucket_key=30 buckets=1 put=30" put tree/* flat/named/
-sends "bucket_key=30 buckets=1 entries=1 put=31" put -r tree flat/tree/
+sends "buckets=1 put=30" put tree/* flat/named/
+sends "buckets=1 entries=1 put=31" put -r tree flat/tree/
 sends "entries=1 health=1" sync tree flat/tree/ # nothing waits for the second
 sends "entries=1 get=30" get -r flat/tree/ back
 sends get=1 get flat/small small

@@ -32,14 +32,9 @@ def verify_rules(bed, kind, name):
         assert S3(bed.admin).encryption(name), "it is stored as plain text"
 
 
-def verify_default_encryption(bed, kind, client, name):
-    """Only the previous release may store plain text, if it lacks the key, and it then warns."""
-    warnings = client.machine.warnings
-    if kind.sse != "default" or S3(bed.admin).encryption(name):
-        return
-    assert not kind.gives_sse_key(client), "it is stored as plain text"
-    assert client.name == "previous", "it is stored as plain text"
-    assert "plain" in warnings, "it is stored as plain text without a warning"
+def verify_default_encryption(bed, kind, name):
+    if kind.sse == "default":
+        assert S3(bed.admin).encryption(name), "it is stored as plain text"
 
 
 def write(bed, kind, writer):
@@ -50,7 +45,7 @@ def write(bed, kind, writer):
     )
     with may_refuse(kind.causes(client, "write"), lambda: bed.versions(name)):
         client.write(name, file)
-    verify_default_encryption(bed, kind, client, name)
+    verify_default_encryption(bed, kind, name)
     verify_rules(bed, kind, name)
     compare(owners(kind)[0](bed.admin).read(name), file)
 
@@ -169,7 +164,7 @@ def between(bed, kind, target_kind, operation, client):
     causes = kind.causes(client, "export") + target_kind.causes(client, "import")
     with may_refuse(causes, lambda: bed.versions(sample.name, target)):
         getattr(copier, operation)(sample.name, target)
-    verify_default_encryption(bed, target_kind, copier, target)
+    verify_default_encryption(bed, target_kind, target)
     verify_rules(bed, target_kind, target)
     if target_kind.sse:
         sample.owner = S3(bed.admin)

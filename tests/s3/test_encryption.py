@@ -635,11 +635,6 @@ def test_plain_text_replaces_no_object(keyed, small, keys, layout, tmp_path):
     assert (read(keyed, bucket, "to/a"), stat_of(small, name)["encryption"]) == (b"plain", "SSE-S3")
 
 
-def sent_to_node(swarm: Swarm, *operations: str) -> int:
-    counts = re.findall(r'^shoal_operations_total{operation="(\w+)".* (\d+)$', swarm.shoal("metrics"), re.M)
-    return sum(int(count) for operation, count in counts if operation in operations)
-
-
 @pytest.mark.parametrize("layout", ["flat", "fs"])
 def test_a_default_refuses_plain_text(small: Swarm, keys: dict, layout: str, tmp_path: pathlib.Path) -> None:
     bucket, secret, here = new_bucket(small, "sse=default", f"layout={layout}"), os.urandom(16).hex(), tmp_path / "here"
@@ -662,10 +657,6 @@ def test_a_default_refuses_plain_text(small: Swarm, keys: dict, layout: str, tmp
         small.shoal(*command, stdin=steps, env=keys)
         assert stat_of(small, f"{bucket}/{key}")["encryption"] == "SSE-S3"
     assert not is_on_disk(small, secret.encode())
-
-    before = sent_to_node(small, "put")
-    assert small.run("put", here / "small", here / "large", f"{bucket}/unsent/").returncode == 1
-    assert sent_to_node(small, "put") == before > 0
 
 
 @pytest.mark.parametrize("layout", ["flat", "fs"])
@@ -709,15 +700,6 @@ def test_files_from_before_a_default_stay_usable(small: Swarm, keys: dict, layou
     assert stat_of(small, f"{bucket}/copy/{bucket}/a")["encryption"] == "SSE-S3"
 
 
-def test_a_missing_bucket_key_keeps_content_from_the_node(small: Swarm, tmp_path: pathlib.Path) -> None:
-    bucket = f"safe-{next(NUMBERS)}"
-    small.shoal("bucket", "create", bucket, "--encrypt", env={"SHOAL_BUCKET_KEYS": str(tmp_path)})
-    before = sent_to_node(small, "put")
-    assert b"bucket key import" in small.run("put", "-", f"{bucket}/a", stdin=b"plain").stderr
-    assert sent_to_node(small, "put") == before
-    small.shoal("bucket", "rm", bucket)
-
-
 def test_master_keys_may_be_pasted(small: Swarm, key_file: pathlib.Path, keys: dict) -> None:
     name, text = f"{new_bucket(small, 'sse=default')}/a", key_file.read_text().strip()
     small.shoal("put", "-", name, stdin=b"text", env=keys)
@@ -741,6 +723,30 @@ def test_a_mount_only_reads(small, keys, layout, tmp_path):
             if not tmp_path.is_mount():
                 pytest.skip("FUSE mounts are not allowed here")
             assert layout == "fs" or (tmp_path / "a").read_bytes() == data
+        finally:
+            mount.terminate()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK) or not shutil.which("fusermount3"), reason="needs FUSE")
+def test_a_running_mount_stops_writing(small: Swarm, tmp_path: pathlib.Path) -> None:
+    bucket, secret = new_bucket(small, "layout=fs"), os.urandom(16).hex().encode()
+    with subprocess.Popen([SHOAL, "mount", "-d", small.data(1), "-f", bucket, tmp_path]) as mount:
+        try:
+            wait_for("the mount", lambda: tmp_path.is_mount() or mount.poll() is not None)
+            if not tmp_path.is_mount():
+                pytest.skip("needs the permission to mount")
+            (tmp_path / "old").write_bytes(b"old")
+            small.shoal("bucket", "set", bucket, "sse=default")
+            for name, mode, count in ("new", "wb", 1), ("old", "wb", 1), ("old", "ab", 1), ("old", "ab", MIB // 8):
+                with pytest.raises(PermissionError), (tmp_path / name).open(mode) as file:
+                    file.write(secret * count)
+            assert not is_on_disk(small, secret)
+            (tmp_path / "old").rename(tmp_path / "renamed")
+            assert small.shoal("cat", f"{bucket}/renamed") == "old"
+            small.shoal("bucket", "set", bucket, "sse=off")
+            (tmp_path / "new").write_bytes(b"new")
+            assert small.shoal("cat", f"{bucket}/new") == "new"
         finally:
             mount.terminate()
 

@@ -97,17 +97,9 @@ void web_follow(struct web_request *r, struct shoal_op *op, web_step *step) {
     web_follow_stream(r, shoal_op_set_timeout(op, TIMEOUT_MS), step);
 }
 
-void web_put_warning(struct web_request *r) {
-    const char *warning = shoal_op_warning(r->op);
-    if (warning) {
-        JSON_PUT(&r->json, json_text("warning", warning));
-    }
-}
-
 static void op_ended(struct web_request *r) {
     const int rc = shoal_wait(r->op);
     if (web_has_result(r, rc)) {
-        web_put_warning(r);
         web_send(r);
     }
 }

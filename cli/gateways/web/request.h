@@ -123,8 +123,6 @@ void web_follow(struct web_request *r, struct shoal_op *op, web_step *step);
 void web_follow_stream(struct web_request *r, struct shoal_op *op, web_step *step);
 /* Responds with {} when the operation has succeeded. */
 void web_finish(struct web_request *r, struct shoal_op *op);
-/* Adds the warning of the operation, if it has one, to the response. */
-void web_put_warning(struct web_request *r);
 /* Returns false if `rc` is SHOAL_PENDING, or an error of the operation, which it then sends. */
 bool web_has_result(struct web_request *r, int rc);
 

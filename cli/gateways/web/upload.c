@@ -55,7 +55,6 @@ static void finish_upload(struct web_request *r) {
     }
     if (u->ended && note_result(r, shoal_file_info(r->op, &file))) {
         http_add_header(r->http, "ETag", web_etag(r, &file->version));
-        web_put_warning(r);
         WEB_SEND(r, json_text("name", u->name), json_uint("size", file->size),
                  json_text("version", web_version_text(r, &file->version)));
     } else if (u->failure != 0) {

@@ -68,7 +68,6 @@ struct client_gate {
     /* The gate waits for one of these before it starts its child. */
     struct client_op *target;
     struct key_lookup lookup;
-    bool refuses_content;
 
     /* The caller's arguments. Their texts point into `frame`. */
     struct buf frame, body;
@@ -274,11 +273,7 @@ static bool start_child_for_sse(struct client_gate *g) {
         return false;
     }
 
-    const enum sse_verdict verdict = sse_target_verdict(g->target);
-    g->refuses_content = verdict == SSE_ONLY_EMPTY;
-    client_op_free(g->target);
-    g->target = NULL;
-    if (verdict == SSE_ENCRYPT) {
+    if (sse_target_encrypts(g->target)) {
         set_child(g, start_sse(g));
     } else {
         set_child(g, start_stored(g));
@@ -402,10 +397,12 @@ struct client_op *client_file_request(struct client *client, struct client_op *p
     /* A stored request reports a body that could not be built. */
     const bool is_body_valid = !body || body->error == 0;
 
-    struct client_message space;
-    const struct client_message *checked = sse_leave_to_node(client, request, &space);
-    if (is_body_valid && sse_needs_target(client, checked)) {
-        return gated_request(client, parent, checked, body, true);
+    if (is_body_valid && sse_needs_target(client, request)) {
+        struct client_message checked;
+        if (sse_leaves_to_node(client, request, &checked)) {
+            return stored_request(client, parent, &checked, body);
+        }
+        return gated_request(client, parent, request, body, true);
     }
     if (needs_plain_text(request)) {
         return plain_request(client, parent, request, body);
@@ -413,7 +410,7 @@ struct client_op *client_file_request(struct client *client, struct client_op *p
     if (is_body_valid && may_have_key(client, *request)) {
         return gated_request(client, parent, request, body, false);
     }
-    return stored_request(client, parent, checked, body);
+    return stored_request(client, parent, request, body);
 }
 
 int client_file_response(struct client_op *op, const struct client_message **ret_response) {
@@ -449,13 +446,15 @@ struct client_op *client_guard(struct client *client, struct client_op *parent, 
 
 struct client_op *client_put(struct client *client, struct client_op *parent, const struct client_message *request,
                              bool rewindable) {
-    struct client_message space;
-    const struct client_message *checked = sse_leave_to_node(client, request, &space);
-    const bool for_sse = sse_needs_target(client, checked);
-    if (!for_sse && keyring_lacks_key(client, request->u.put.name)) {
-        return stored_put(client, parent, checked, rewindable);
+    const bool for_sse = sse_needs_target(client, request);
+    struct client_message checked;
+    if (for_sse && sse_leaves_to_node(client, request, &checked)) {
+        return stored_put(client, parent, &checked, rewindable);
     }
-    struct client_gate *g = gate_new(client, parent, GATE_PUT, for_sse ? checked : request, for_sse);
+    if (!for_sse && keyring_lacks_key(client, request->u.put.name)) {
+        return stored_put(client, parent, request, rewindable);
+    }
+    struct client_gate *g = gate_new(client, parent, GATE_PUT, request, for_sse);
     if (!g) {
         return NULL;
     }
@@ -476,9 +475,6 @@ int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, si
         return op->status;
     }
 
-    if (g->refuses_content && size > 0) {
-        return sse_refuse_content(op, &g->request);
-    }
     const int rc = g->layer->put_write(g->child, bytes, size, ret_size);
     follow_child(g);
     return rc;

@@ -1,5 +1,4 @@
 /* Applies server-side encryption to the files of a transaction, with the decision and the cipher of a put. */
-#include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sse_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -62,17 +61,12 @@ static bool finish_part(struct sse_commit *c, uint32_t index) {
     if (file->target->status == CLIENT_PENDING) {
         return false;
     }
-    if (file->target->status == ERR_ENCRYPTED) {
-        (void)keyring_fail(&c->op, ERR_ENCRYPTED, "txn", file->put.u.put.name,
-                           "a transaction cannot include a file in an encrypted bucket; use a conditional put");
-        return false;
-    }
     if (file->target->status < 0) {
         client_op_fail_as(&c->op, file->target);
         return false;
     }
 
-    if (sse_target_verdict(file->target) == SSE_ENCRYPT) {
+    if (sse_target_encrypts(file->target)) {
         const struct client_op *cipher = sse_put_part(&c->op, &file->put, &c->parts[index]);
         if (!cipher || cipher->status < 0) {
             client_op_fail_as(&c->op, cipher);

@@ -9,22 +9,13 @@
 
 /* Whether this request has to wait for sse_target. */
 bool sse_needs_target(struct client *client, const struct client_message *request);
-/* Returns the request, or a copy in `space` with which the node checks the replaced file instead of a stat. */
-const struct client_message *sse_leave_to_node(struct client *client, const struct client_message *request,
-                                               struct client_message *space);
-/* Reads the bucket's kind, and the file that the request would replace. It fails if plain text would replace an
- * encrypted object, or would enter a bucket that encrypts. */
+/* Returns true if the node can check the target instead. `out` is then the request to send. */
+bool sse_leaves_to_node(struct client *client, const struct client_message *request, struct client_message *out);
+/* Reads the bucket's default, and the file that the request would replace. It fails if plain text would replace an
+ * encrypted object, or if a client with master keys cannot follow the default. */
 struct client_op *sse_target(struct client_op *gate, const struct client_message *request);
-
-enum sse_verdict {
-    SSE_AS_IT_IS,
-    SSE_ENCRYPT,
-    SSE_ONLY_EMPTY /* a PUT of unknown size, which sse_refuse_content must end at its first byte */
-};
-/* After the success of sse_target. */
-enum sse_verdict sse_target_verdict(const struct client_op *op);
-/* Fails the gate, and returns its status. */
-int sse_refuse_content(struct client_op *gate, const struct client_message *put);
+/* After its success: whether the request is a PUT that must be encrypted. */
+bool sse_target_encrypts(const struct client_op *op);
 
 /* ---- sse_put.c ---- */
 

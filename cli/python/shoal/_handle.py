@@ -9,7 +9,6 @@ import math
 import os
 import threading
 import time
-import warnings
 import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, Self, TypeVar
@@ -21,7 +20,6 @@ from .errors import ClosedError, ShoalError, TimedOutError
 T = TypeVar("T")
 
 SLICE_MS = 100  # Python runs signal handlers only between calls, so no call waits longer
-CHANGE_RESULTS = frozenset({"shoal_wait", "shoal_file_info", "shoal_txn_result"})  # each reports the end of a change
 
 
 class Handle:
@@ -149,7 +147,6 @@ class Operation:
         self._pointer: int | None = None
         self._mutex = threading.RLock()
         self._busy = False
-        self._may_warn = True
 
     def check(self) -> None:
         self.handle.check()
@@ -191,16 +188,9 @@ class Operation:
                 raise error_of(status, self._lib.shoal_op_error(self._pointer))
             if status == 0 and then:
                 then()
-            if status == 0 and self._may_warn and function in CHANGE_RESULTS:
-                self._pass_warning()
             return status
 
         return self._exclusively(action)
-
-    def _pass_warning(self) -> None:
-        self._may_warn = False
-        if warning := self._lib.shoal_op_warning(self._pointer):
-            warnings.warn(warning.decode(errors="replace"), RuntimeWarning, stacklevel=1)
 
     def pause(self, began: float, timeout: float | None = None) -> None:
         """Follows a pending attempt of a wait that began at that time. The operation continues after `timeout`."""

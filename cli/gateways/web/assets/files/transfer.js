@@ -23,15 +23,8 @@ async function transfer(route, selected, { from, to }, progress) {
     if (selected.some(({ name }) => isFolder(name) ? target(name).startsWith(name) : target(name) === name)) {
         throw new Error('the destination must differ from the source, and must not lie inside it');
     }
-    let warning = '';
-    /** @type {(via: string, name: string) => Promise<void>} */
-    const send = async (via, name) => {
-        const response = await api.post(via, { from: name, to: target(name), if_absent: true });
-        if (response.warning && !warning) {
-            warning = response.warning;
-            toast(`Warning: ${warning}.`, { stays: true });
-        }
-    };
+    /** @type {(via: string, name: string) => Promise<unknown>} */
+    const send = (via, name) => api.post(via, { from: name, to: target(name), if_absent: true });
     const batch = new Batch(progress);
     const folders = await batch.eachFile(selected, ({ name }) => send(route, name).catch(error => {
         throw hasCode(error, 'EXISTS', 'PRECONDITION') ? new Error('its new name is in use') : error;

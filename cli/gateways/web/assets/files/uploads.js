@@ -29,8 +29,6 @@ function newBatch() {
         conflicts: [],
         /** @type {{name: string, cause: string, upload?: Upload}[]} */
         failures: [],
-        /** @type {Set<string>} */
-        warnings: new Set(),
         cancel: new AbortController(),
     };
 }
@@ -43,18 +41,15 @@ let redrawTimer = 0;
  * @param {Batch} owner
  * @param {Upload} upload
  */
-async function store({ running, warnings, cancel }, upload) {
+async function store({ running, cancel }, upload) {
     const { name, file, replace } = upload;
     if (!replace && file.size > UNCHECKED_BYTES_MAX && await api.get('file', { name }).catch(() => null)) {
         throw new ApiError('EXISTS', 'the name is in use');
     }
-    const { warning } = await putContent({ name, if_absent: !replace }, file, sentBytes => {
+    await putContent({ name, if_absent: !replace }, file, sentBytes => {
         running.set(upload, sentBytes);
         redrawSoon();
     }, cancel.signal);
-    if (warning) {
-        warnings.add(warning);
-    }
 }
 
 /** @param {Batch} owner A cancelled batch may have been replaced before its uploads end. */
@@ -123,7 +118,7 @@ function close() {
 }
 
 function redraw() {
-    const { queue, started, running, stored, totalBytes, endedBytes, conflicts, failures, warnings, cancel } = batch;
+    const { queue, started, running, stored, totalBytes, endedBytes, conflicts, failures, cancel } = batch;
     const busy = running.size > 0;
     const sentBytes = [...running.values()].reduce((sum, bytes) => sum + bytes, endedBytes);
     const title = busy
@@ -141,7 +136,6 @@ function redraw() {
             h('p', { class: 'clip' }, muted(`${size(sentBytes)} of ${size(totalBytes)} · `),
                 visible([...running.keys()][0].name)),
         ],
-        problem('Warning', [...warnings], false),
         problem(`${count(conflicts.length, 'file')} skipped: the name is in use`, conflicts.map(({ name }) => name),
             !cancel.signal.aborted && button('Replace', replaceConflicts)),
         problem(`${count(failures.length, 'file')} failed`, failures.map(({ name, cause }) => `${name}: ${cause}`),
