@@ -182,6 +182,11 @@ void scenario_guarded_put(struct script *s) {
     expect_refusals(d);
     expect_two_round_trips(d);
     fixture_abandon(d);
+
+    /* A leader of the previous release does not refuse plain text for sse=default, so the serving node must. */
+    d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .protocol_cap = PROTOCOL_OLDEST});
+    expect_refusals(d);
+    fixture_abandon(d);
 }
 
 /* The leader and one of its four followers are suspended, and miss the creation of the bucket. */
