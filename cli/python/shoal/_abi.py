@@ -301,6 +301,7 @@ class File(Structure):
         ("has_customer_key", c_bool),
         ("is_sealed", c_bool),
         ("raw_content", c_void_p),
+        ("is_automatic", c_bool),
     ]
 
 
@@ -408,6 +409,9 @@ class Bucket(Structure):
         ("old_bytes", c_uint64),
         ("record", BucketRecord),
         ("retained", c_uint64),
+        ("is_automatic", c_bool),
+        ("undo_ms", c_uint64),
+        ("history_ms", c_uint64),
     ]
 
 
@@ -702,7 +706,6 @@ FUNCTIONS: dict[str, list[Any]] = {
     "shoal_wait": [c_int, c_void_p],
     "shoal_op_free": [None, c_void_p],
     "shoal_op_error": [c_char_p, c_void_p],
-    "shoal_op_warning": [c_char_p, c_void_p],
     "shoal_op_set_timeout": [c_void_p, c_void_p, c_uint64],
     "shoal_op_set_wait": [c_void_p, c_void_p, c_uint64],
     "shoal_op_notify": [c_void_p, c_void_p, c_void_p, c_void_p],
