@@ -585,7 +585,7 @@ struct groups {
         uint32_t reading;           /* The arc whose counts are being read, or GROUPS_ROOT. */
     } marks;
 
-    struct history_state history;
+    struct history_outlook history;
 
     /* recoding.c */
     struct {

@@ -10,7 +10,7 @@ struct recent_max {
     uint64_t began_ms; /* Of the present window. */
 };
 
-struct history_state {
+struct history_outlook {
     bool has_begun;
     struct peer_history own;
     uint64_t shortened_ms;            /* The swarm's. */
