@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
@@ -162,6 +163,10 @@ void scenario_undo_month(struct script *s) {
     expect_gone(d, &brief, "although it lived for under a second");
     expect_gone(d, &first, "after two changes by a program");
     expect_kept(d, &second, "in the hour after a program's removal");
+    const struct stored_file overwritten = store(d, PERSON, "undo/b", SMALL);
+    (void)store(d, PROGRAM, "undo/b", SMALL);
+    remove_file(d, PERSON, "undo/b");
+    expect_kept(d, &overwritten, "after a program's write and a person's removal");
 
     let_pass(d, HOUR_MS);
     expect_gone(d, &second, "an hour after a program's removal");
@@ -380,6 +385,19 @@ void scenario_undo_small_disk(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_undo_wrong_capacity(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &roomy);
+    (void)store(d, PERSON, "undo/a", 25 * MIB);
+    const struct stored_file file = leave(d, PERSON, "undo/b", SMALL);
+    d->stage.swarm.low_on_disk = true;
+    fixture_crash(d, 3, SIM_CRASH_PROCESS);
+    sim_disk_resize(fixture_host(d, 3), 32 * MIB);
+    fixture_start(d, 3);
+    fixture_run_for(d, 2 * MINUTE_MS);
+    expect_kept(d, &file, "because one node has restarted with too small a capacity");
+    fixture_abandon(d);
+}
+
 /* ---- moves ------------------------------------------------------------------------------------------------------- */
 
 /* Stores small files, which spread evenly over the arcs, and returns the first one. */
@@ -471,6 +489,22 @@ static void lose_fourth_node(struct script *s, bool drains) {
 void scenario_undo_rebuild(struct script *s) {
     lose_fourth_node(s, true);
     lose_fourth_node(s, false);
+}
+
+/* The node that drains leads the arc of the name, or soon hands it over. */
+void scenario_undo_drain_to_one(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 2, .replicas = 1, .bits = 4, .disk_bytes = DISK_BYTES});
+    const struct stored_file file = leave(d, PERSON, "undo/a", 54 * MIB);
+    const uint32_t drained = fixture_leader(d, fixture_group(d, file.name));
+    fixture_run_for(d, NOTICED_MS);
+    script_require(s, s->failed || is_readable(d, &file), "the two disks keep the old version");
+    d->stage.swarm.low_on_disk = true;
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, drained, false) == 0, "old versions prevent a drain");
+    swarm_node(&d->stage.swarm, MAX(drained, 1))->leaving = true;
+    fixture_run_for(d, MINUTE_MS);
+    script_expect(s, s->failed || fixture_count_votes(d, 3 - drained) == 16, "old versions stall a drain");
+    fixture_abandon(d);
 }
 
 /* ---- long runs --------------------------------------------------------------------------------------------------- */

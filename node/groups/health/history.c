@@ -5,6 +5,7 @@
 #include "crypto/minmax.h"
 #include "node/groups/internal.h"
 #include "node/groups/placement/rebuild_space.h"
+#include "node/store/disk_budget.h"
 
 #define LONE_WINDOW_MS 300000 /* A disk that nothing confirms counts after one or two of these. */
 #define FREED_WINDOW_MS 8000  /* The chunks of an expired version are gone after one of these. */
@@ -103,11 +104,17 @@ static uint32_t count_votes(const struct groups *g, uint32_t node) {
 /* Whether the member's share takes half of its disk, judged by the member table and this node's own arcs alone. A
  * member that is receiving arcs is judged by the space for which it got them. */
 static bool is_filled_by_swarm(const struct groups *g, const struct member *row) {
+    const uint32_t own_votes = groups_is_witness(g, g->self) ? 0 : count_votes(g, g->self);
     const uint32_t own_load = placement_load(g->placement, g->self), load = placement_load(g->placement, row->node);
-    if (own_load == 0 || row->fit.is_limited) {
+    const uint32_t own_arcs = MAX(own_load, own_votes); /* A node that drains has no load. */
+    if (own_arcs == 0 || row->fit.is_limited) {
         return false;
     }
-    const uint64_t share_bytes = MIN(disk_used_bytes(g->params.disk), NODE_BYTES_MAX) / own_load * load;
+    const uint64_t share_bytes = MIN(disk_used_bytes(g->params.disk), NODE_BYTES_MAX) / own_arcs * load;
+    const uint64_t kept_bytes = share_bytes - history_yielding_part(g, share_bytes);
+    if (kept_bytes > row->capacity - disk_budget_reserve(row->capacity)) {
+        return false; /* No expiry can help it, and its capacity may be a mistake. */
+    }
     if (share_bytes >= row->capacity / 2) {
         return true;
     }

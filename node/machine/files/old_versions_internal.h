@@ -14,7 +14,7 @@ struct expiry_rules {
     uint64_t shortened_ms; /* Likewise. */
 };
 struct undo_version {
-    uint32_t nth; /* The number of newer undo versions of its name. */
+    uint32_t nth; /* The newer undo versions of its name. Automatic retention counts no history. */
     uint64_t ended_ms;
     bool is_history;
 };
@@ -37,6 +37,7 @@ struct old_versions_walk {
     bool lenient;              /* A corrupt bucket has undo_settings_if_corrupt, and a corrupt version is no history. */
     struct row_key key;        /* The current row. */
     bool over;
+    bool continues_name; /* The previous row has the same name. */
     struct undo_version version;
     struct row_key partition; /* The partition that the settings belong to. */
 };

@@ -151,7 +151,7 @@ static int read_name(struct old_versions_walk *walk, uint32_t *seen, struct old_
         note_version(walk, row);
         ++*seen;
         rc = old_versions_walk_next(walk);
-    } while (rc == 0 && walk->version.nth > 0);
+    } while (rc == 0 && walk->continues_name);
     return rc;
 }
 

@@ -114,8 +114,9 @@ static int move_to(struct old_versions_walk *walk, struct slice key) {
 
     const struct slice name = {key.bytes, key.size - OLD_VERSIONS_TAIL};
     bool same = walk->key.size == key.size && slice_starts(row_key_slice(&walk->key), name);
-    walk->version =
-        (struct undo_version){.nth = same ? walk->version.nth + 1 : 0, .ended_ms = old_version_key_ended(key)};
+    const uint32_t nth = walk->version.nth + (walk->version.is_history ? 0 : 1);
+    walk->continues_name = same;
+    walk->version = (struct undo_version){.nth = same ? nth : 0, .ended_ms = old_version_key_ended(key)};
     row_key_set(&walk->key, key);
 
     TRY(read_settings(walk, (struct slice){walk->key.bytes, partition}));

@@ -85,16 +85,18 @@ struct pruning {
     const struct row_key *instead; /* Do not count this row, which is about to be taken out; may be NULL. */
 };
 
-/* Returns ERR_NOT_FOUND if the pruning ends at this row. */
+/* Counts the row in *nth. Returns ERR_NOT_FOUND if the pruning ends here. */
 static int prune_row(struct apply_context *context, const struct name *file, const struct pruning *options,
-                     const struct row_key *key, uint32_t nth, struct bucket_partition *partition) {
+                     const struct row_key *key, uint32_t *nth, struct bucket_partition *partition) {
     const struct expiry_rules rules = {.settings = partition->value.settings, .now_ms = context->stamp_ms};
-    struct undo_version version = {.nth = nth, .ended_ms = old_version_key_ended(row_key_slice(key))};
-    if (!options->all && !old_version_is_expired(&rules, version)) {
-        return 0; /* As history it would stay all the more, so the row need not be read. */
+    const bool is_automatic = bucket_is_automatic(&rules.settings);
+    struct undo_version version = {.nth = *nth, .ended_ms = old_version_key_ended(row_key_slice(key))};
+    if (is_automatic || options->all || old_version_is_expired(&rules, version)) {
+        TRY(read_history_flag(context, key, &version.is_history));
     }
-    TRY(read_history_flag(context, key, &version.is_history));
-    if (version.is_history && options->ends_at_history && bucket_is_automatic(&rules.settings)) {
+    if (!is_automatic || !version.is_history) {
+        ++*nth;
+    } else if (options->ends_at_history) {
         return ERR_NOT_FOUND;
     }
     if (options->reads_only || !(options->all || old_version_is_expired(&rules, version))) {
@@ -114,8 +116,7 @@ static int prune(struct apply_context *context, const struct name *file, const s
         const bool counts = !options->instead || !slice_equal(key, row_key_slice(options->instead));
         row_key_set(&at, key);
         if (counts) {
-            rc = prune_row(context, file, options, &at, nth, partition);
-            nth++;
+            rc = prune_row(context, file, options, &at, &nth, partition);
         }
         if (rc == 0) {
             rc = next_undo(context, &name, row_key_slice(&at), &key);
