@@ -391,7 +391,7 @@ void scenario_undo_wrong_capacity(struct script *s) {
     const struct stored_file file = leave(d, PERSON, "undo/b", SMALL);
     d->stage.swarm.low_on_disk = true;
     fixture_crash(d, 3, SIM_CRASH_PROCESS);
-    sim_disk_resize(fixture_host(d, 3), 32 * MIB);
+    sim_disk_allow(fixture_host(d, 3), 0);
     fixture_start(d, 3);
     fixture_run_for(d, 2 * MINUTE_MS);
     expect_kept(d, &file, "because one node has restarted with too small a capacity");
