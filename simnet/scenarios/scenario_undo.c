@@ -390,11 +390,12 @@ void scenario_undo_wrong_capacity(struct script *s) {
     (void)store(d, PERSON, "undo/a", 25 * MIB);
     const struct stored_file file = leave(d, PERSON, "undo/b", SMALL);
     d->stage.swarm.low_on_disk = true;
-    fixture_crash(d, 3, SIM_CRASH_PROCESS);
-    sim_disk_allow(fixture_host(d, 3), 0);
-    fixture_start(d, 3);
+    const struct member_settings mistake = {.which = SETTING_ALLOWED, .allowed = 20 * MIB};
+    const struct user_request q = {
+        .kind = USER_MEMBER, .action = CLIENT_SET, .member = 3, .settings = mistake, .force = true};
+    script_require(s, request(d, PERSON, "", q)->status == 0, "the capacity is set");
     fixture_run_for(d, 2 * MINUTE_MS);
-    expect_kept(d, &file, "because one node has restarted with too small a capacity");
+    expect_kept(d, &file, "because one node has got too small a capacity");
     fixture_abandon(d);
 }
 

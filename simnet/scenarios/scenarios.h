@@ -316,7 +316,7 @@
     X(undo_tiny_join, "undo-tiny-join", "a node joins that is too small for its share in any case")                    \
     X(undo_join, "undo-join", "a node joins whose share fits only without the old versions")                           \
     X(undo_rebuild, "undo-rebuild", "a rebuild or a drain fits only without the old versions")                         \
-    X(undo_wrong_capacity, "undo-wrong-capacity", "I10, one node restarts with far too small a capacity")              \
+    X(undo_wrong_capacity, "undo-wrong-capacity", "I10, one node gets far too small a capacity")                       \
     X(undo_drain_to_one, "undo-drain-to-one", "a node that drains must expire the old versions that it leads")         \
     X(undo_nights, "undo-nights", "a file that takes a fifth of the space is stored on 60 nights")                     \
     X(undo_upgrade, "undo-upgrade", "I16, old versions through a rolling upgrade")                                     \
