@@ -142,7 +142,7 @@ shoal_part(HTTP "HTTP checks and --metrics-listen" NEEDS ${http_needs} CURL
 
 # Every build can merge the S3 keys of a backup, and take their rights on a bucket that it removes.
 file(GLOB key_sources cli/gateways/s3/auth/access_key.c cli/gateways/s3/auth/key_admin.c cli/gateways/http/arena.c
-     cli/gateways/http/encoding.c cli/gateways/s3/auth/grant_sweep.c)
+     cli/gateways/http/encoding.c cli/gateways/s3/auth/grant_sweep.c cli/gateways/s3/buckets/existence.c)
 list(REMOVE_ITEM optional_sources ${wanted_sources} ${key_sources})
 list(REMOVE_ITEM cli_sources ${optional_sources})
 

@@ -257,9 +257,10 @@ static int prepare_bucket(const struct partial_params *params, const struct cata
 
 int load_selected_bucket(const struct partial_params *params, struct shoal *shoal, const struct catalog_item *item) {
     struct bucket_description saved;
-    struct bucket_copy copy = {.shoal = shoal, .source = &saved};
+    struct bucket_copy copy = {.shoal = shoal, .source = &saved, .source_holders = saved_holders_load(params->catalog)};
     saved_bucket_load(params->catalog, item, &saved);
     const int rc = prepare_bucket(params, item, &copy);
+    json_decref(copy.source_holders);
     bucket_description_release(&copy.target.description);
     bucket_description_release(&saved);
     return rc;

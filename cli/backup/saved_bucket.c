@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/backup/bucket_kinds.h"
+#include "cli/bucket/namesakes.h"
 #include "crypto/check.h"
 
 json_t *saved_bucket_encode(const struct bucket_description *bucket) {
@@ -125,6 +126,24 @@ void saved_bucket_load(struct catalog *catalog, const struct catalog_item *item,
     CHECK(saved_bucket_decode(item->value, out));
     load_rows(catalog, bucket_rule_row(out, "", start), out);
     load_rows(catalog, bucket_rule_row(out, BUCKET_RULE_EVENTS, start), out);
+}
+
+json_t *saved_holders_load(struct catalog *catalog) {
+    char value[SHOAL_VALUE_MAX];
+    json_t *holders = record_pack("{}");
+    struct catalog_cursor *cursor =
+        catalog_scan(catalog, CATALOG_KIND("space") "\"" S3_CONFIG_SPACE "\",\"" HOLDER_ROWS);
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
+        struct catalog_item item;
+        size_t size;
+        catalog_item_init(&item, entry);
+        if (record_get_bytes(json_object_get(item.value, "value"), value, sizeof(value), &size)) {
+            holders_add_row(holders, item.part, value, size);
+        }
+        catalog_item_release(&item);
+    }
+    catalog_cursor_free(cursor);
+    return holders;
 }
 
 void saved_bucket_add_rules(struct catalog *catalog, const struct bucket_description *bucket) {

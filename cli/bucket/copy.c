@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/bucket/namesakes.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -280,14 +281,28 @@ static int announce_owner(struct shoal *shoal, const struct bucket_description *
 }
 
 /* The owner has every right that the policy does not deny, so it does not travel without the rules. */
-static int add_record(const struct bucket_copy *copy, struct bucket_description *next) {
-    next->has_record = true;
+static void take_identity(const struct bucket_copy *copy, struct bucket_description *next) {
     next->created_ms = 0;
     next->owner[0] = '\0';
     if (next->rules) {
         next->created_ms = copy->source->created_ms;
         memcpy(next->owner, copy->source->owner, sizeof(next->owner));
     }
+}
+
+/* It precedes every write, so that a refusal changes nothing. */
+static int prepare_rules(const struct bucket_copy *copy, struct bucket_description *next) {
+    next->rules = next_rules(copy);
+    if (!copy->target.description.has_record) {
+        take_identity(copy, next);
+    }
+    TRY(namesakes_exclude(copy->shoal, copy->source_holders, &copy->target.description, next));
+    print_changes(copy, next->rules, "will");
+    return CLI_DONE;
+}
+
+static int add_record(const struct bucket_copy *copy, struct bucket_description *next) {
+    next->has_record = true;
 
     /* The gateways discard the notifications of a bucket without a record. */
     struct bucket_description early = *next;
@@ -303,6 +318,7 @@ static int add_record(const struct bucket_copy *copy, struct bucket_description 
 }
 
 static int create_target(const struct bucket_copy *copy, struct bucket_description *next) {
+    TRY(prepare_rules(copy, next));
     if (copy->target.access == SHOAL_ACCESS_ADMIN) {
         TRY(write_first_settings(copy, next));
     } else {
@@ -319,8 +335,6 @@ int bucket_copy_create(struct bucket_copy *copy) {
     struct bucket_description next = *copy->source;
     CHECK(bucket_is_missing(&copy->target));
     memcpy(next.name, copy->target.description.name, sizeof(next.name));
-    next.rules = next_rules(copy);
-    print_changes(copy, next.rules, "will");
     const int rc = create_target(copy, &next);
     bucket_description_release(&next);
     TRY(rc);
@@ -329,6 +343,7 @@ int bucket_copy_create(struct bucket_copy *copy) {
 
 static int update_target(const struct bucket_copy *copy, struct bucket_description *next) {
     const struct bucket_description *to = &copy->target.description;
+    TRY(prepare_rules(copy, next));
     TRY(change_settings(copy, raised_settings(copy->source, to)));
     if (!to->has_record && copy->source->has_record) {
         return add_record(copy, next);
@@ -350,8 +365,6 @@ int bucket_copy_update(struct bucket_copy *copy) {
         return CLI_FAILED;
     }
     next.modes = raised_modes(copy->source, &next);
-    next.rules = next_rules(copy);
-    print_changes(copy, next.rules, "will");
     const int rc = update_target(copy, &next);
     bucket_description_release(&next);
     TRY(rc);

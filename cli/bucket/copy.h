@@ -9,6 +9,7 @@
 struct bucket_copy {
     struct shoal *shoal; /* of the target */
     const struct bucket_description *source;
+    json_t *source_holders; /* see namesakes.h; NULL if the caller has separated the namesakes */
     struct found_bucket target;
     /* The target keeps its own rules of these two kinds, which remove files and announce them. */
     bool omits_lifecycle, omits_events;

@@ -571,6 +571,17 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket,
     return CLI_DONE;
 }
 
+/* A client that may not read the keys is left to the node, which decides whether it may create a bucket. */
+static int end_grants(const struct bucket_command *c, enum s3_sweep_occasion occasion) {
+    const int rc = s3_grant_sweep_run(c->shoal, c->bucket, occasion);
+    if (rc == 0 || rc == SHOAL_ERR_DENIED) {
+        return CLI_DONE;
+    }
+    cli_error("bucket %s: cannot end the rights of S3 keys on this name: %s; 'shoal bucket create' retries that",
+              c->bucket, err_text(rc));
+    return cli_exit_of(rc);
+}
+
 static int change_settings(struct bucket_command *c, bool creates) {
     struct shoal_bucket bucket;
     bool exists;
@@ -591,10 +602,14 @@ static int change_settings(struct bucket_command *c, bool creates) {
     if (!exists && !creates) {
         return refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
-    if (creates) {
-        s3_rules_convert_old(c->shoal);
+    if (!creates) {
+        return apply_settings(c, &bucket, false);
     }
-    return apply_settings(c, &bucket, creates);
+    s3_rules_convert_old(c->shoal);
+    TRY(end_grants(c, S3_SWEEP_BEFORE_CREATION));
+    TRY(apply_settings(c, &bucket, true));
+    (void)s3_unmark_arrived_buckets(c->shoal);
+    return CLI_DONE;
 }
 
 static int bucket_create(struct bucket_command *c) {
@@ -619,16 +634,6 @@ static int abort_uploads(struct bucket_command *c) {
         }
     }
     return cli_report(op, rc);
-}
-
-static int end_grants(const struct bucket_command *c) {
-    const int rc = s3_grant_sweep_run(c->shoal, c->bucket);
-    if (rc != 0) {
-        cli_error(
-            "bucket rm %s: S3 keys may still have rights on this name: %s; create the bucket, and remove it again",
-            c->bucket, err_text(rc));
-    }
-    return cli_exit_of(rc);
 }
 
 static int refuse_not_empty(struct bucket_command *c, const struct shoal_bucket *bucket, const char *why) {
@@ -667,7 +672,7 @@ static int bucket_rm(struct bucket_command *c) {
     if (bucket.record.created_ms != 0) {
         removal = bucket_remove_rules(c->shoal, c->bucket, bucket.record.created_ms);
     }
-    TRY(end_grants(c));
+    TRY(end_grants(c, S3_SWEEP_AFTER_DELETION));
     TRY(abort_uploads(c));
     TRY(send_settings(c, NULL));
     if (removal) {

@@ -9,6 +9,7 @@
 #include "cli/gateways/s3/auth/acl.h"
 #include "cli/gateways/s3/auth/declarations.h"
 #include "cli/gateways/s3/auth/exposure.h"
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/auth/key_import.h"
 #include "cli/gateways/s3/auth/upgrade.h"
 #include "cli/gateways/s3/objects/object_record.h"
@@ -379,6 +380,12 @@ static int try_change(const struct key_command *c, const struct s3_key_change *c
     struct s3_key key = {0};
     uint64_t revision;
     int exit_code = load(c, &key, &revision);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (change->allows && change->rights != 0) {
+        exit_code = report_preparation(c, s3_grant_sweep_run(c->shoal, change->bucket, S3_SWEEP_BEFORE_GRANT));
+    }
     if (exit_code != CLI_DONE) {
         goto done;
     }

@@ -106,6 +106,7 @@ BEGIN {
     except("cli/tree/disk/node_guard.c", "node/runtime/parts.h")
     except("cli/backup/merge_buckets.c", "cli/gateways/s3/auth/policy.h")
     except("cli/backup/merge_keys.c", "cli/gateways/s3/auth/key_admin.h")
+    except("cli/bucket/namesakes.c", "cli/gateways/s3/auth/key_admin.h")
     except("cli/backup/merge_spaces.c", "cli/gateways/etcd/hidden_keys.h")
     except("cli/cmd/absent/s3.c", "cli/gateways/s3/buckets/rule_commands.h")
     except("cli/cmd/serve.c", "node/datadir/datadir.h")

@@ -1,6 +1,5 @@
 """Buckets, their keys, the status and jobs."""
 
-import json
 import os
 import warnings
 from unittest import mock
@@ -25,16 +24,6 @@ class Buckets(Case):
         c.remove(self.file, purge=True)
         c.remove_bucket(self.name)
         self.assertRaises(FileNotFoundError, c.bucket, self.name)
-
-    def test_a_removed_bucket_takes_the_rights_of_s3_keys_with_it(self):
-        c, name = self.client, self.name
-        c.create_bucket(name)
-        command("key", "new", "leaver")
-        command("key", "allow", "--owner", "leaver", name)
-        command("key", "deny", "leaver", f"{name}/private/")
-        c.remove_bucket(name)
-        rights = json.loads(command("key", "show", "--json", "leaver"))["rights"]
-        self.assertEqual([(rule["prefix"], rule["allow"]) for rule in rights], [("private/", []), ("", ["create"])])
 
     def test_encrypted_bucket(self):
         c, key = self.client, shoal.generate_bucket_key()

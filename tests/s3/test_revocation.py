@@ -1,5 +1,6 @@
 """Rights do not pass on with the name of a key or a bucket, and a public ACL needs a decision of the bucket's owner."""
 
+import concurrent.futures
 import json
 
 import pytest
@@ -8,6 +9,7 @@ from harness import Key, error_of, wait_for
 from policies import ARN, policy
 
 DENIED = 403, "AccessDenied"
+CONFIG = "s3-system/config"
 
 
 def reads(gateway, key, bucket, name="k"):
@@ -197,16 +199,58 @@ def test_an_owner_creates_its_bucket_again_and_a_grant_may_precede_it(swarm, gat
     assert error_of(client.create_bucket, Bucket=name) == DENIED
 
 
-def test_a_client_keeps_no_right_by_closing_its_connection(swarm, gateway, s3, bucket, alice):
-    swarm.shoal("key", "allow", "--read", alice.name, bucket)
+def delete_record(swarm, name):
+    """As shoal_bucket_delete does, and as a removal that dies midway: the keys keep their rules."""
+    row = f"key/reader-{name}"
+    record = swarm.shoal("kv", "get", CONFIG, row)
+    swarm.shoal("bucket", "rm", name)
+    swarm.shoal("kv", "put", CONFIG, row, record.rstrip("\n"))
 
-    def deleted():
-        with gateway.connect() as connection:
-            connection.sendall(gateway.head("DELETE", f"/{bucket}"))
-        return gateway.raw("HEAD", f"/{bucket}").status == 404
 
-    wait_for("the bucket is deleted", deleted)
-    wait_for("the right has ended", lambda: shown(swarm, alice.name)["rights"] == [])
+@pytest.mark.parametrize("creator", ["s3", "command", "put after a grant"])
+@pytest.mark.parametrize("end", ["deleted", "awaited and deleted", "emptied"])
+def test_rights_that_outlast_their_bucket_do_not_reach_the_next(swarm, gateway, other, bucket, alice, end, creator):
+    name = f"{bucket}-gone"
+    reader = swarm.new_key(f"reader-{name}")
+    if end == "deleted":
+        swarm.shoal("bucket", "create", name)
+    elif end == "emptied":
+        swarm.shoal("put", "-", f"{name}/first")
+    swarm.shoal("key", "allow", "--read", reader.name, name)
+    if end == "awaited and deleted":
+        other.create_bucket(Bucket=name)
+    if end == "emptied":
+        swarm.shoal("rm", "--now", f"{name}/first")
+    else:
+        delete_record(swarm, name)
+    assert shown(swarm, reader.name)["rights"]
+    wait_for("the bucket is gone", lambda: gateway.raw("HEAD", f"/{name}").status == 404)
+
+    if creator == "s3":
+        gateway.client(alice).create_bucket(Bucket=name)
+    elif creator == "command":
+        swarm.shoal("bucket", "create", name)
+    else:
+        swarm.shoal("key", "allow", "--read", alice.name, name)
+    swarm.shoal("put", "-", f"{name}/k")
+    assert shown(swarm, reader.name)["rights"] == [] and not reads(gateway, reader, name)
+    assert reads(gateway, alice, name) == (creator != "command")
+
+
+@pytest.mark.parametrize("creator", ["s3", "command", "put"])
+def test_grants_wait_for_their_bucket(swarm, gateway, other, bucket, creator):
+    name = f"{bucket}-later"
+    readers = [swarm.new_key(f"reader{n}-{bucket}") for n in range(2)]
+    for reader in readers:
+        swarm.shoal("key", "allow", "--read", reader.name, name)
+    if creator == "s3":
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda _: other.create_bucket(Bucket=name), range(4)))
+    elif creator == "command":
+        swarm.shoal("bucket", "create", name)
+    swarm.shoal("put", "-", f"{name}/k")
+    assert all(reads(gateway, reader, name) for reader in readers)
+    wait_for("the mark is removed", lambda: f"awaited/{name}" not in swarm.shoal("kv", "ls", CONFIG))
 
 
 # ---- public ACLs ----

@@ -530,6 +530,49 @@ def test_a_copied_owner_is_no_sign_of_lost_rules(sites: Sites) -> None:
     assert "s3-system/config" in sites.second.shoal("space", "ls")
 
 
+def copy_with_settings(sites: Sites, how: str) -> subprocess.CompletedProcess[bytes]:
+    if how == "sync":
+        return sites.first.run("sync", "--bucket-settings", "--to-swarm", "standby", "docs", "docs")
+    sites.first.shoal("backup", "backup")
+    return sites.second.run("restore", "backup", "docs")
+
+
+@pytest.mark.parametrize("how,grant", [("sync", "policy"), ("restore", "acl")])
+def test_a_copy_gives_no_rights_to_another_key_of_the_same_name(sites: Sites, how: str, grant: str) -> None:
+    sites.s3.create_bucket(Bucket="docs")
+    sites.s3.put_object(Bucket="docs", Key="file", Body=b"text")
+    if grant == "acl":
+        sites.s3.put_bucket_acl(Bucket="docs", GrantRead="id=intern")
+    else:
+        statement = {"Effect": "Allow", "Principal": {"AWS": "intern"}, "Action": "s3:*", "Resource": "arn:aws:s3:::docs"}
+        sites.s3.put_bucket_policy(Bucket="docs", Policy=json.dumps({"Statement": statement}))
+    main = sites.second.new_key("main")
+    sites.second.new_key("intern")
+    result = copy_with_settings(sites, how)
+    assert result.returncode == 1 and b"to the key intern" in result.stderr, result
+    assert "docs" not in sites.second.shoal("bucket", "ls")
+
+    sites.second.shoal("key", "rm", "intern")
+    intern = sites.second.new_key("intern")
+    result = copy_with_settings(sites, how)
+    assert result.returncode == 0 and b"the copy gets no owner" in result.stderr, result
+    assert [sites.far.raw("GET", "/docs", key=key).status for key in (main, intern)] == [403, 403]
+    sites.second.shoal("key", "allow", "--owner", "main", "docs")
+    wait_for("the new owner", lambda: sites.far.raw("GET", "/docs/file", key=main).status == 200)
+
+
+def test_only_the_same_key_gets_the_rights_of_an_earlier_copy(sites: Sites) -> None:
+    sites.s3.create_bucket(Bucket="docs")
+    sites.s3.put_object(Bucket="docs", Key="file", Body=b"text")
+    statement = {"Effect": "Allow", "Principal": {"AWS": "intern"}, "Action": "s3:*", "Resource": "arn:aws:s3:::docs"}
+    sites.s3.put_bucket_policy(Bucket="docs", Policy=json.dumps({"Statement": [statement]}))
+    assert copy_with_settings(sites, "sync").returncode == 0
+    main, intern = sites.first.main, sites.second.new_key("intern")
+    sites.second.shoal("key", "import", "--name", "main", main.access_key, stdin=main.secret_key.encode())
+    assert [sites.far.raw("GET", "/docs", key=key).status for key in (main, intern)] == [200, 403]
+    assert copy_with_settings(sites, "sync").returncode == 0
+
+
 def test_a_status_causes_no_denial(sites: Sites) -> None:
     sites.log_in("reader", "read")
     sites.second.shoal("kv", "put", "s3-system/config", "review/lost", "")

@@ -598,6 +598,19 @@ class S3Keys(Case):
         heir.ok("GET /api/files", prefix="estate/")
         self.expect(403, guest.send("GET /api/files", {"prefix": "estate/"}))
 
+    def test_only_a_grant_that_awaits_its_bucket_reaches_a_new_one(self) -> None:
+        shoal("put", __file__, "vacated/file")
+        former = s3_login("former", bucket="vacated")
+        shoal("rm", "--now", "vacated/file")
+        early = s3_login("early", bucket="awaited")
+        admin.ok("PATCH /api/s3-keys", name="early", rights={"awaited-too": "read"})
+        founder = s3_login("founder", create_buckets=True)
+        for name in "vacated", "awaited", "awaited-too":
+            founder.ok("POST /api/buckets", name=name)
+        self.expect(403, former.send("GET /api/files", {"prefix": "vacated/"}))
+        early.ok("GET /api/files", prefix="awaited/")
+        early.ok("GET /api/files", prefix="awaited-too/")
+
     def test_a_rotation_ends_sessions_and_share_links(self) -> None:
         admin.ok("POST /api/buckets", name="rotated")
         user = s3_login("rotated", bucket="rotated")

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cli/gateways/s3/auth/declarations.h"
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/auth/upgrade.h"
 #include "cli/lib/shoal_gateway.h"
 #include "cli/term/command.h"
@@ -42,8 +43,8 @@ static int settle(struct s3_upkeep *u) {
     if (!is_due && epoch == u->settled_epoch) {
         return 0;
     }
-    const int ended =
-        s3_end_undeclared(u->shoal, &waits); /* It is first, because it needs neither space nor all arcs. */
+    /* This is first, because it needs neither space nor all arcs. */
+    const int ended = s3_end_undeclared(u->shoal, &waits);
     TRY(s3_upgrade_run(u->shoal));
     TRY(s3_reserve_absent_users(u->shoal));
     u->settled_epoch = ended == 0 && !waits ? epoch : 0;
@@ -67,6 +68,7 @@ static void *run_rounds(void *ctx) {
         if (settle(u) == 0) {
             adopt(u);
         }
+        (void)s3_unmark_arrived_buckets(u->shoal);
     } while (poll(&stop, 1, ROUND_MS) <= 0);
     return NULL;
 }

@@ -1,6 +1,7 @@
 /* The routes of tickets, clients and S3 keys. */
 #include <stdlib.h>
 
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/auth/key_admin.h"
 #include "cli/term/client_print.h"
 #include "cli/gateways/web/parameters.h"
@@ -227,6 +228,47 @@ static void read_rights(struct web_request *r, struct s3_key_change *out) {
     }
 }
 
+/* The buckets of a request's grants are swept one after another. */
+struct web_grant_sweeps {
+    const char *buckets[S3_KEY_RULES_MAX];
+    size_t count;
+    struct s3_grant_sweep sweep;
+    web_step *next;
+};
+
+static void sweep_next_bucket(struct web_request *r);
+
+static void granted_bucket_swept(struct web_request *r) {
+    struct web_grant_sweeps *sweeps = r->state;
+    const int rc = s3_grant_sweep_step(&sweeps->sweep, r->op);
+    if (rc == 0) {
+        web_follow(r, sweeps->sweep.next, granted_bucket_swept);
+    } else if (web_has_result(r, rc)) {
+        sweep_next_bucket(r);
+    }
+}
+
+static void sweep_next_bucket(struct web_request *r) {
+    struct web_grant_sweeps *sweeps = r->state;
+    if (sweeps->count == 0) {
+        sweeps->next(r);
+        return;
+    }
+    const char *bucket = sweeps->buckets[--sweeps->count];
+    web_follow(r, s3_grant_sweep_start(&sweeps->sweep, r->shoal, bucket, S3_SWEEP_BEFORE_GRANT), granted_bucket_swept);
+}
+
+/* An invalid grant is reported when it is applied. */
+static void add_granted_bucket(struct web_request *r, const char *target, const char *level) {
+    struct web_grant_sweeps *sweeps = r->state;
+    const char *prefix;
+    char bucket[SHOAL_BUCKET_MAX + 1], why[S3_TARGET_ERROR_SIZE];
+    if (level && rights_named(level) != 0 && sweeps->count < S3_KEY_RULES_MAX &&
+        s3_key_read_target(target, bucket, &prefix, why)) {
+        sweeps->buckets[sweeps->count++] = http_arena_printf(&r->arena, "%s", bucket);
+    }
+}
+
 static void create_s3_key(struct web_request *r, bool needs_id) {
     const char *name = s3_key_name(r);
     const char *creator = "local dashboard user";
@@ -263,10 +305,17 @@ static void holder_found(struct web_request *r) {
     }
 }
 
+static void find_holder(struct web_request *r) {
+    web_follow(r, s3_key_find_holder(r->shoal, s3_key_name(r)), holder_found);
+}
+
 void web_route_create_s3_key(struct web_request *r) {
-    const char *name = s3_key_name(r);
+    struct web_grant_sweeps *sweeps = web_new_state(r, sizeof(*sweeps));
+    (void)s3_key_name(r);
+    sweeps->next = find_holder;
+    add_granted_bucket(r, web_text(r, "bucket", ""), web_text(r, "allow", "write"));
     if (!r->over) {
-        web_follow(r, s3_key_find_holder(r->shoal, name), holder_found);
+        sweep_next_bucket(r);
     }
 }
 
@@ -345,10 +394,22 @@ static void s3_key_found(struct web_request *r) {
     s3_key_release(&key);
 }
 
-void web_route_set_s3_key(struct web_request *r) {
+static void find_s3_key(struct web_request *r) {
     const char *row = http_arena_printf(&r->arena, S3_KEY_ROW "%s", s3_key_name(r));
+    web_follow(r, shoal_kv_get(r->shoal, S3_CONFIG_SPACE, row, NULL), s3_key_found);
+}
+
+void web_route_set_s3_key(struct web_request *r) {
+    struct web_grant_sweeps *sweeps = web_new_state(r, sizeof(*sweeps));
+    json_t *rights = json_object_get(r->parameters, "rights"), *level;
+    const char *target;
+    (void)s3_key_name(r);
+    sweeps->next = find_s3_key;
+    json_object_foreach(rights, target, level) {
+        add_granted_bucket(r, target, json_string_value(level));
+    }
     if (!r->over) {
-        web_follow(r, shoal_kv_get(r->shoal, S3_CONFIG_SPACE, row, NULL), s3_key_found);
+        sweep_next_bucket(r);
     }
 }
 

@@ -126,11 +126,22 @@ void web_route_buckets(struct web_request *r) {
 
 /* ---- changes ---------------------------------------------------------------------------------------------------- */
 
+static void old_grants_swept(struct web_request *r) {
+    struct s3_grant_sweep *grants = r->state;
+    const int rc = s3_grant_sweep_step(grants, r->op);
+    if (rc == 0) {
+        web_follow(r, grants->next, old_grants_swept);
+    } else if (rc == SHOAL_ERR_DENIED || web_has_result(r, rc)) { /* The node decides on a denied client's creation. */
+        const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = web_s3_owner(r));
+        web_finish(r, shoal_bucket_create(r->shoal, grants->bucket, options));
+    }
+}
+
 void web_route_create_bucket(struct web_request *r) {
     const char *name = bucket_name(r);
+    struct s3_grant_sweep *grants = web_new_state(r, sizeof(*grants));
     if (!r->over) {
-        web_finish(r,
-                   shoal_bucket_create(r->shoal, name, SHOAL_OPTIONS(shoal_bucket_options, .owner = web_s3_owner(r))));
+        web_follow(r, s3_grant_sweep_start(grants, r->shoal, name, S3_SWEEP_BEFORE_CREATION), old_grants_swept);
     }
 }
 
@@ -371,7 +382,6 @@ void web_route_set_bucket(struct web_request *r) {
 struct web_bucket_removal {
     struct shoal_bucket bucket; /* It is first, so that most steps take the state as a bucket. */
     struct s3_grant_sweep grants;
-    bool may_leave_grants;
 };
 
 static void rules_removed(struct web_request *r) {
@@ -419,20 +429,15 @@ static void grants_swept(struct web_request *r) {
     if (rc == 0) {
         web_follow(r, removal->grants.next, grants_swept);
     } else if (web_has_result(r, rc)) {
-        removal->may_leave_grants = false;
         find_upload(r);
     }
 }
 
 static void sweep_grants(struct web_request *r) {
-    web_follow(r, s3_grant_sweep_start(&((struct web_bucket_removal *)r->state)->grants), grants_swept);
-}
-
-static void finish_sweep(struct web_request *r) {
-    const struct web_bucket_removal *removal = r->state;
-    if (removal->may_leave_grants) {
-        s3_grant_sweep_detach(&removal->grants);
-    }
+    struct web_bucket_removal *removal = r->state;
+    web_follow(r,
+               s3_grant_sweep_start(&removal->grants, r->service->shoal, removal->bucket.name, S3_SWEEP_AFTER_DELETION),
+               grants_swept);
 }
 
 static void record_deleted(struct web_request *r) {
@@ -445,9 +450,7 @@ static void record_deleted(struct web_request *r) {
 }
 
 static void removed_layout_found(struct web_request *r) {
-    struct web_bucket_removal *removal = r->state;
-    const struct shoal_bucket *bucket = &removal->bucket;
-    s3_grant_sweep_init(&removal->grants, r->service->shoal, bucket->name, bucket->record.created_ms);
+    const struct shoal_bucket *bucket = r->state;
     const struct shoal_bucket_options *same_record =
         SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = bucket->record.created_ms);
     int layout;
@@ -462,8 +465,6 @@ static void removed_layout_found(struct web_request *r) {
                  "permanently with 'shoal rm -r --now %s/'",
                  bucket->name);
     } else if (bucket->record.created_ms != 0) {
-        removal->may_leave_grants = true;
-        r->release = finish_sweep;
         web_follow(r, shoal_bucket_delete(r->shoal, bucket->name, same_record), record_deleted);
     } else {
         sweep_grants(r);

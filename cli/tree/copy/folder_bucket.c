@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/bucket/copy.h"
+#include "cli/bucket/namesakes.h"
 #include "cli/bucket/review.h"
 #include "cli/bucket/keys.h"
 #include "cli/term/fs_call.h"
@@ -33,11 +34,14 @@ static int find_buckets(struct bucket_check *check, const struct tree_side *from
         struct access_review review;
         TRY(access_review_load(from->shoal, &review));
         check->copy.keeps_access_rules = review.has_lost_rows; /* The target may have the only copy of a rule. */
+        check->copy.source_holders = json_object();
+        TRY(holders_read(from->shoal, check->copy.source_holders));
     }
     return CLI_DONE;
 }
 
 static void release_buckets(struct bucket_check *check) {
+    json_decref(check->copy.source_holders);
     bucket_description_release(&check->source.description);
     bucket_description_release(&check->copy.target.description);
 }

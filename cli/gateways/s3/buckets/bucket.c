@@ -12,8 +12,6 @@
 #include "crypto/check.h"
 
 #define BUCKET_NAME_MIN 3
-#define COMMANDS_BUCKET "default"
-#define JOBS_BUCKET "jobs"
 
 struct s3_bucket *s3_bucket_new(const char *name, const struct shoal_bucket_record *record) {
     struct http_arena arena = {0};
@@ -64,10 +62,6 @@ const char *s3_bucket_stored_key(const struct s3_bucket *b, const char *key) {
     return b->key_policy && rest[0] != '\0' ? rest : key;
 }
 
-bool s3_bucket_is_visible(const struct shoal_bucket *bucket) {
-    return bucket->record.created_ms != 0 || bucket->files > 0;
-}
-
 bool s3_bucket_name_is_valid(const char *name) {
     size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
     if (name[size] != '\0' || size < BUCKET_NAME_MIN || size > SHOAL_BUCKET_MAX) {
@@ -77,10 +71,6 @@ bool s3_bucket_name_is_valid(const char *name) {
     const bool has_bad_dot = strstr(name, "..") || strstr(name, ".-") || strstr(name, "-.");
     const bool is_address = inet_pton(AF_INET, name, &(struct in_addr){0}) == 1;
     return !has_bad_end && !has_bad_dot && !is_address;
-}
-
-bool s3_bucket_is_reserved(const char *name) {
-    return strcmp(name, COMMANDS_BUCKET) == 0 || strcmp(name, JOBS_BUCKET) == 0;
 }
 
 bool s3_bucket_may_create(const struct s3_key *key, const char *name, struct s3_refusal *why) {

@@ -6,6 +6,7 @@
 #define SHOAL_S3_BUCKET_H
 
 #include "cli/lib/shoal.h"
+#include "cli/gateways/s3/buckets/existence.h"
 #include "cli/gateways/s3/xml/document.h"
 
 /* Those up to S3_SETTING_OWNERSHIP control access. Tags are stored as in x-amz-tagging. */
@@ -71,12 +72,8 @@ bool s3_bucket_obeys_public_acls(const struct s3_bucket *b);
 /* The key under which the bucket stores an object. It points into `key`, and is empty only if that is. */
 const char *s3_bucket_stored_key(const struct s3_bucket *b, const char *key);
 
-/* Whether S3 sees the bucket: it has a record, or files that commands have stored. */
-bool s3_bucket_is_visible(const struct shoal_bucket *bucket);
 /* Whether the name follows the rules of S3 for new buckets, which are stricter than the swarm's. */
 bool s3_bucket_name_is_valid(const char *name);
-/* Whether the bucket belongs to the swarm, even while it has no files. */
-bool s3_bucket_is_reserved(const char *name);
 struct s3_key;
 /* Whether the key may create a bucket of this name, and so own it. */
 bool s3_bucket_may_create(const struct s3_key *key, const char *name, struct s3_refusal *why);

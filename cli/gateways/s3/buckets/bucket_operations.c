@@ -117,6 +117,12 @@ void s3_list_buckets(struct s3_request *r) {
 
 /* ---- CreateBucket ----------------------------------------------------------------------------------------------- */
 
+/* old_grants_swept -> bucket_created -> store_first_settings -> send_created */
+struct bucket_creation {
+    struct s3_bucket *draft;
+    struct s3_grant_sweep grants;
+};
+
 static void send_created(struct s3_request *r) {
     s3_add_headerf(r, "Location", "/%s", r->bucket);
     s3_send(r, 200);
@@ -129,7 +135,8 @@ static bool has_settings(const struct s3_bucket *bucket) {
 /* Clients such as rclone create their bucket before each upload, and accept only success or 409. As in us-east-1, an
  * owner's plain request succeeds again. It never resets an ACL. */
 static void report_existing(struct s3_request *r) {
-    const struct s3_bucket *draft = r->state, *b = r->settings;
+    const struct bucket_creation *creation = r->state;
+    const struct s3_bucket *draft = creation->draft, *b = r->settings;
     if (!b) {
         s3_fail(r, S3_OperationAborted);
     } else if (!may_use(r->caller, b->name, b->record.owner) && !key_policy_shows(r, b)) {
@@ -143,14 +150,17 @@ static void report_existing(struct s3_request *r) {
 }
 
 static void store_first_settings(struct s3_request *r) {
-    const struct s3_bucket *draft = r->state;
-    struct shoal_step steps[S3_SETTINGS + 1];
+    const struct bucket_creation *creation = r->state;
+    const struct s3_bucket *draft = creation->draft;
+    struct shoal_step steps[S3_SETTINGS + 2];
     size_t count = 0;
     if (!r->settings || strcmp(r->settings->record.owner, s3_key_id(r->caller)) != 0) {
         s3_fail(r, S3_OperationAborted);
         return;
     }
     steps[count++] = s3_bucket_row_step(r, r->settings->record.created_ms, S3_RECORD_SETTING, "");
+    steps[count++] =
+        (struct shoal_step){.kind = SHOAL_STEP_REMOVE, .key = s3_printf(r, S3_AWAITED_ROW "%s", r->bucket)};
     for (unsigned i = 0; i < S3_SETTINGS; i++) {
         if (draft->documents[i] && draft->documents[i][0] != '\0') {
             steps[count++] =
@@ -167,6 +177,22 @@ static void bucket_created(struct s3_request *r, struct shoal_op *op, int status
     }
     s3_config_record_changed(r->config, r->bucket);
     s3_load_bucket(r, r->bucket, &r->settings, status == 0 ? store_first_settings : report_existing);
+}
+
+static void old_grants_swept(struct s3_request *r, struct shoal_op *op, int status) {
+    struct bucket_creation *creation = r->state;
+    status = s3_grant_sweep_step(&creation->grants, op);
+    if (status < 0) {
+        s3_fail_op(r, op, status);
+    } else if (status == 0) {
+        s3_drop(r, op);
+        s3_follow(r, creation->grants.next, old_grants_swept);
+    } else if (status == SHOAL_DONE) {
+        const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = s3_key_id(r->caller),
+                                                                   .object_lock = creation->draft->record.object_lock);
+        s3_drop(r, op);
+        s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
+    }
 }
 
 static bool read_first_settings(struct s3_request *r, struct s3_bucket *draft, struct s3_refusal *why) {
@@ -245,7 +271,8 @@ void s3_create_bucket(struct s3_request *r) {
     if (!is_signed(r)) {
         return;
     }
-    struct s3_bucket *draft = r->state =
+    struct bucket_creation *creation = r->state = s3_alloc(r, sizeof(*creation));
+    struct s3_bucket *draft = creation->draft =
         s3_bucket_draft(r, &(struct shoal_bucket_record){.owner = s3_key_id(r->caller)});
     if (!read_configuration(r, draft)) {
         return;
@@ -262,9 +289,8 @@ void s3_create_bucket(struct s3_request *r) {
     } else if (!s3_bucket_may_create(r->caller, r->bucket, &why)) {
         s3_fail_as(r, &why);
     } else if (accept_first_acl(r, draft)) {
-        const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = s3_key_id(r->caller),
-                                                                   .object_lock = draft->record.object_lock);
-        s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
+        s3_follow(r, s3_grant_sweep_start(&creation->grants, r->shoal, r->bucket, S3_SWEEP_BEFORE_CREATION),
+                  old_grants_swept);
     }
 }
 
@@ -273,7 +299,6 @@ void s3_create_bucket(struct s3_request *r) {
 /* bucket_deleted -> grants_swept -> abort_next_upload, for each upload -> send_deleted */
 struct bucket_deletion {
     struct s3_grant_sweep grants;
-    bool may_leave_grants;
     struct shoal_op *listing;
     bool aborting;
 };
@@ -319,7 +344,6 @@ static void grants_swept(struct s3_request *r, struct shoal_op *op, int status) 
         s3_follow(r, deletion->grants.next, grants_swept);
     } else if (status == SHOAL_DONE) {
         s3_drop(r, op);
-        deletion->may_leave_grants = false;
         deletion->listing =
             shoal_list(r->shoal, s3_printf(r, "%s/", r->bucket), SHOAL_OPTIONS(shoal_list_options, .uploads = true));
         s3_follow(r, deletion->listing, abort_next_upload);
@@ -330,29 +354,18 @@ static void bucket_deleted(struct s3_request *r, struct shoal_op *op, int status
     struct bucket_deletion *deletion = r->state;
     s3_config_record_changed(r->config, r->bucket);
     if (status == SHOAL_ERR_IN_USE) {
-        deletion->may_leave_grants = false;
         s3_fail(r, S3_BucketNotEmpty);
     } else if (status < 0) {
         s3_fail_op(r, op, status);
     } else {
-        s3_follow(r, s3_grant_sweep_start(&deletion->grants), grants_swept);
-    }
-}
-
-/* A client must not keep its rights by closing its connection. */
-static void finish_sweep(void *ctx) {
-    const struct bucket_deletion *deletion = ctx;
-    if (deletion->may_leave_grants) {
-        s3_grant_sweep_detach(&deletion->grants);
+        s3_follow(r, s3_grant_sweep_start(&deletion->grants, r->shoal, r->bucket, S3_SWEEP_AFTER_DELETION),
+                  grants_swept);
     }
 }
 
 void s3_delete_bucket(struct s3_request *r) {
     const uint64_t created_ms = r->settings->record.created_ms;
-    struct bucket_deletion *deletion = r->state = s3_alloc(r, sizeof(*deletion));
-    s3_grant_sweep_init(&deletion->grants, r->shoal, r->bucket, created_ms);
-    deletion->may_leave_grants = true;
-    s3_defer(r, finish_sweep, deletion);
+    r->state = s3_alloc(r, sizeof(struct bucket_deletion));
     s3_await(r,
              shoal_bucket_delete(r->shoal, r->bucket, SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = created_ms)),
              bucket_deleted);

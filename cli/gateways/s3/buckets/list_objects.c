@@ -3,9 +3,9 @@
 
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/buckets/encrypted.h"
+#include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/objects/object_headers.h"
 #include "cli/gateways/s3/objects/tags.h"
-#include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/routes.h"
 #include "crypto/minmax.h"
 
