@@ -53,7 +53,7 @@ shows "a bucket without settings is automatic" 1 plain '.automatic and .keep_sec
 shows "a chosen retention stays" 1 chosen '(.automatic | not) and .versions == 2 and .keep_seconds == 86400'
 has "the promised version stays" 1 plain/file "good first"
 spoil 1
-has "two bad writes leave the good version" 1 plain/file "worse bad good"
+has "two bad writes leave the good version, and the promised one" 1 plain/file "worse bad good first"
 has "the chosen limit is obeyed" 1 chosen/file "worse bad good"
 expect 0 "a removal from before the upgrade is undone" shoal 1 undo plain/removed
 
