@@ -9,6 +9,8 @@
 #include "cli/bucket/namesakes.h"
 #include "crypto/check.h"
 
+#define SAVED_HOLDERS CATALOG_KIND("space") "\"" S3_CONFIG_SPACE "\",\"" HOLDER_ROWS
+
 json_t *saved_bucket_encode(const struct bucket_description *bucket) {
     const struct shoal_bucket_settings *settings = &bucket->settings;
     const struct bucket_modes *modes = &bucket->modes;
@@ -131,8 +133,7 @@ void saved_bucket_load(struct catalog *catalog, const struct catalog_item *item,
 json_t *saved_holders_load(struct catalog *catalog) {
     char value[SHOAL_VALUE_MAX];
     json_t *holders = record_pack("{}");
-    struct catalog_cursor *cursor =
-        catalog_scan(catalog, CATALOG_KIND("space") "\"" S3_CONFIG_SPACE "\",\"" HOLDER_ROWS);
+    struct catalog_cursor *cursor = catalog_scan(catalog, SAVED_HOLDERS);
     for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
         struct catalog_item item;
         size_t size;
@@ -144,6 +145,16 @@ json_t *saved_holders_load(struct catalog *catalog) {
     }
     catalog_cursor_free(cursor);
     return holders;
+}
+
+void saved_holders_copy(struct catalog *from, struct catalog *to) {
+    struct catalog_cursor *cursor = catalog_scan(from, SAVED_HOLDERS);
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
+        char *key = strdup(entry->key), *value = strdup(entry->value);
+        CHECK(key && value);
+        catalog_set(to, key, value);
+    }
+    catalog_cursor_free(cursor);
 }
 
 void saved_bucket_add_rules(struct catalog *catalog, const struct bucket_description *bucket) {

@@ -14,6 +14,7 @@ bool saved_bucket_decode(const json_t *value, struct bucket_description *out);
 void saved_bucket_load(struct catalog *catalog, const struct catalog_item *item, struct bucket_description *out);
 /* Returns the holders of the S3 keys (cli/bucket/namesakes.h) as a new reference. */
 json_t *saved_holders_load(struct catalog *catalog);
+void saved_holders_copy(struct catalog *from, struct catalog *to);
 void saved_bucket_add_rules(struct catalog *catalog, const struct bucket_description *bucket);
 
 #endif

@@ -192,6 +192,7 @@ void selection_add_rules(struct catalog *catalog, struct catalog *selected) {
         catalog_item_release(&item);
     }
     catalog_cursor_free(cursor);
+    saved_holders_copy(catalog, &rules);
     catalog_move(selected, &rules);
 }
 

@@ -17,7 +17,7 @@ struct file_selection {
  * file, and leaves it unchanged otherwise. The directories above the files are copied too,
  * as entries of the kind "parent". */
 void selection_apply(const struct file_selection *s, struct catalog *catalog, bool *matched, struct catalog *out);
-/* Copies the S3 rules of the selected buckets too. */
+/* Copies the S3 rules of the selected buckets too, and the keys that those may name. */
 void selection_add_rules(struct catalog *catalog, struct catalog *selected);
 /* Prints each version as an element of the array `json`, or as a line if that is NULL. */
 void selection_print(struct catalog *catalog, const struct saved_keys *keys, uint64_t snapshot,
