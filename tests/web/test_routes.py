@@ -604,9 +604,9 @@ class S3Keys(Case):
         shoal("rm", "--now", "vacated/file")
         early = s3_login("early", bucket="awaited")
         admin.ok("PATCH /api/s3-keys", name="early", rights={"awaited-too": "read"})
-        founder = s3_login("founder", create_buckets=True)
+        tenant = s3_login("next-tenant", create_buckets=True)
         for name in "vacated", "awaited", "awaited-too":
-            founder.ok("POST /api/buckets", name=name)
+            tenant.ok("POST /api/buckets", name=name)
         self.expect(403, former.send("GET /api/files", {"prefix": "vacated/"}))
         early.ok("GET /api/files", prefix="awaited/")
         early.ok("GET /api/files", prefix="awaited-too/")
