@@ -12,9 +12,13 @@
 #include "cli/backup/listing.h"
 #include "cli/backup/load.h"
 #include "cli/backup/partial.h"
+#include "cli/backup/saved_bucket.h"
 #include "cli/backup/selection.h"
+#include "cli/bucket/namesakes.h"
+#include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/tree/plan/file_access.h"
 #include "cli/tree/plan/file_time.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -28,6 +32,8 @@ struct restorer {
     const struct partial_params *params;
     bool only_repairs;
     struct load_sender sender;
+    json_t *namesakes; /* see namesakes_find */
+    atomic_bool has_warned_of_namesake;
     atomic_uint_fast64_t restored, repaired, unchanged, differing;
     atomic_int failure; /* an exit code */
 };
@@ -175,6 +181,33 @@ static void outlast_brief_version(uint64_t stored_ms) {
     }
 }
 
+/* The result may point into `record`. */
+static struct shoal_system without_namesakes(const struct name_restore *r, const struct shoal_system *system,
+                                             struct buf *record) {
+    if (!namesakes_reach_file(r->restorer->namesakes, system)) {
+        return *system;
+    }
+    if (!atomic_exchange(&r->restorer->has_warned_of_namesake, true)) {
+        cli_warning("files such as %s are restored without their S3 owner and ACL, because the swarm knows another key "
+                    "by a name in those",
+                    r->shown);
+    }
+    return system_of_copy(system, record);
+}
+
+static int store_saved(const struct name_restore *r, const struct saved_version *version, bool if_absent,
+                       struct shoal_version if_version) {
+    struct buf record;
+    buf_init(&record, SIZE_MAX);
+    const int rc =
+        store(r, version,
+              SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
+                            .attributes = attributes_of_copy(version->attributes, version->modified_ms),
+                            .system = without_namesakes(r, &version->system, &record), .lock = version->lock));
+    buf_release(&record);
+    return rc;
+}
+
 static int restore_version(const struct name_restore *r, const struct saved_version *version, bool if_absent,
                            struct shoal_version if_version, uint64_t stored_ms) {
     if (r->restorer->only_repairs) {
@@ -192,10 +225,7 @@ static int restore_version(const struct name_restore *r, const struct saved_vers
     }
     if (!only_plans(r, if_absent ? "restore" : "overwrite")) {
         outlast_brief_version(stored_ms);
-        TRY(store(r, version,
-                  SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
-                                .attributes = attributes_of_copy(version->attributes, version->modified_ms),
-                                .system = version->system, .lock = version->lock)));
+        TRY(store_saved(r, version, if_absent, if_version));
     }
     r->restorer->restored++;
     return CLI_DONE;
@@ -341,8 +371,33 @@ int partial_repair(const struct partial_params *params, uint64_t *ret_repaired, 
     return rc;
 }
 
-int partial_restore(const struct partial_params *params) {
-    struct restorer r = {.params = params, .only_repairs = params->only_repairs, .sender.archive = params->archive};
+/* Only an admin can read the swarm's keys. */
+static int find_namesakes(const struct partial_params *params, json_t *ids) {
+    struct shoal *shoal = NULL;
+    int access, rc = CLI_DONE;
+    json_t *holders = saved_holders_load(params->catalog);
+    if (json_object_size(holders) == 0 || params->only_repairs) {
+        goto done;
+    }
+    rc = cli_connect(params->args, NULL, -1, &shoal);
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    rc = bucket_read_access(shoal, &access);
+    if (rc == CLI_DONE && access == SHOAL_ACCESS_ADMIN) {
+        rc = namesakes_find(shoal, holders, ids);
+    }
+done:
+    shoal_close(shoal);
+    json_decref(holders);
+    return rc;
+}
+
+static int restore_selection(const struct partial_params *params, json_t *namesakes) {
+    struct restorer r = {.params = params,
+                         .only_repairs = params->only_repairs,
+                         .sender.archive = params->archive,
+                         .namesakes = namesakes};
     struct tree_load trees = {.args = params->args,
                               .catalog = params->catalog,
                               .sender = &r.sender,
@@ -389,4 +444,14 @@ int partial_restore(const struct partial_params *params) {
         return rc;
     }
     return r.differing > 0 ? CLI_FAILED : written;
+}
+
+int partial_restore(const struct partial_params *params) {
+    json_t *namesakes = record_pack("{}");
+    int rc = find_namesakes(params, namesakes);
+    if (rc == CLI_DONE) {
+        rc = restore_selection(params, namesakes);
+    }
+    json_decref(namesakes);
+    return rc;
 }

@@ -9,6 +9,7 @@
 #include "cli/term/connect.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/s3_record.h"
 
 /* ---- holders ---------------------------------------------------------------------------------------------------- */
 
@@ -54,6 +55,30 @@ static bool is_same_key(const struct s3_key *a, const struct s3_key *b) {
         return false;
     }
     return a->created_ms == b->created_ms || strcmp(a->secret_key, b->secret_key) == 0;
+}
+
+/* `ids` gets the name of each namesake under its ID. */
+static void compare_holders(json_t *source_holders, const json_t *target_holders, json_t *ids) {
+    const char *name;
+    json_t *holder;
+    json_object_foreach(source_holders, name, holder) {
+        struct s3_key from, to = {0};
+        const bool both_have_name =
+            decode_holder(holder, &from) && decode_holder(json_object_get(target_holders, name), &to);
+        if (both_have_name && !is_same_key(&from, &to)) {
+            CHECK(json_object_set_new(ids, s3_key_id(&to), json_string(name)) == 0);
+        }
+        s3_key_release(&from);
+        s3_key_release(&to);
+    }
+}
+
+int namesakes_find(struct shoal *shoal, json_t *source_holders, json_t *ids) {
+    json_t *target_holders = json_object();
+    const int rc = holders_read(shoal, target_holders);
+    compare_holders(source_holders, target_holders, ids);
+    json_decref(target_holders);
+    return rc;
 }
 
 /* ---- grantees --------------------------------------------------------------------------------------------------- */
@@ -103,21 +128,43 @@ static bool is_grantee(const struct bucket_description *bucket, const char *id) 
            policy_may_grant(json_object_get(bucket->rules, "minio-mode"), id);
 }
 
+static bool bytes_have_word(struct s3_record_bytes field, const char *word) {
+    char *text = field.size > 0 ? strndup((const char *)field.bytes, field.size) : NULL;
+    CHECK(text || field.size == 0);
+    const bool is_found = has_word(text, word);
+    free(text);
+    return is_found;
+}
+
+bool namesakes_reach_file(json_t *ids, const struct shoal_system *system) {
+    struct s3_record_summary summary;
+    struct s3_record_details details;
+    const char *id;
+    json_t *name;
+    const bool has_summary = s3_record_summary_decode(system->summary, system->summary_size, &summary) == 0;
+    const bool has_details = s3_record_details_decode(system->details, system->details_size, &details) == 0;
+    json_object_foreach(ids, id, name) {
+        if ((has_summary && bytes_have_word(summary.owner, id)) || (has_details && bytes_have_word(details.acl, id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- a copy ----------------------------------------------------------------------------------------------------- */
 
-static int exclude_namesake(const struct s3_key *key, const struct bucket_description *present,
+static int exclude_namesake(const char *id, const char *name, const struct bucket_description *present,
                             struct bucket_description *next) {
-    const char *id = s3_key_id(key);
     if (is_grantee(next, id) && !is_grantee(present, id)) {
         cli_error("bucket %s: its S3 rules give rights to the key %s, but the target swarm knows another key by that "
                   "name; replace that key with 'shoal key rm' and 'shoal key new', which gives it another id",
-                  next->name, key->name);
+                  next->name, name);
         return CLI_FAILED;
     }
     if (!present->has_record && strcmp(next->owner, id) == 0) {
         cli_warning("bucket %s: the copy gets no owner, because the target swarm knows another key by the name %s; to "
                     "hand the bucket over, run 'shoal key allow --owner' there",
-                    next->name, key->name);
+                    next->name, name);
         next->owner[0] = '\0';
     }
     return CLI_DONE;
@@ -125,20 +172,18 @@ static int exclude_namesake(const struct s3_key *key, const struct bucket_descri
 
 static int exclude_namesakes(json_t *source_holders, const json_t *target_holders,
                              const struct bucket_description *present, struct bucket_description *next) {
-    const char *name;
-    json_t *holder;
-    json_object_foreach(source_holders, name, holder) {
-        struct s3_key from, to = {0};
-        int rc = CLI_DONE;
-        if (decode_holder(holder, &from) && decode_holder(json_object_get(target_holders, name), &to) &&
-            !is_same_key(&from, &to)) {
-            rc = exclude_namesake(&to, present, next);
+    json_t *ids = json_object(), *name;
+    const char *id;
+    int rc = CLI_DONE;
+    compare_holders(source_holders, target_holders, ids);
+    json_object_foreach(ids, id, name) {
+        rc = exclude_namesake(id, json_string_value(name), present, next);
+        if (rc != CLI_DONE) {
+            break;
         }
-        s3_key_release(&from);
-        s3_key_release(&to);
-        TRY(rc);
     }
-    return CLI_DONE;
+    json_decref(ids);
+    return rc;
 }
 
 static int reserve_names(struct shoal *shoal, json_t *source_holders, const json_t *target_holders,

@@ -557,6 +557,7 @@ def test_a_copy_gives_no_rights_to_another_key_of_the_same_name(sites: Sites, ho
     result = copy_with_settings(sites, how)
     assert result.returncode == 0 and b"the copy gets no owner" in result.stderr, result
     assert [sites.far.raw("GET", "/docs", key=key).status for key in (main, intern)] == [403, 403]
+    assert sites.far.raw("GET", "/docs/file", key=main).status == 403
     sites.second.shoal("key", "allow", "--owner", "main", "docs")
     wait_for("the new owner", lambda: sites.far.raw("GET", "/docs/file", key=main).status == 200)
 
