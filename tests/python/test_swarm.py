@@ -1,5 +1,6 @@
 """Buckets, their keys, the status and jobs."""
 
+import json
 import os
 import warnings
 from unittest import mock
@@ -45,6 +46,16 @@ class Buckets(Case):
         self.assertEqual(retention(keep="automatic"), (True, 1, 3600))
         self.assertEqual(retention(keep=60), (False, 100, 60))
         self.assertRaises(shoal.InvalidError, c.set_bucket, self.name, versions=2, keep="automatic")
+
+    def test_a_removed_bucket_takes_the_rights_of_s3_keys_with_it(self):
+        c, name = self.client, self.name
+        c.create_bucket(name)
+        command("key", "new", "leaver")
+        command("key", "allow", "--owner", "leaver", name)
+        command("key", "deny", "leaver", f"{name}/private/")
+        c.remove_bucket(name)
+        rights = json.loads(command("key", "show", "--json", "leaver"))["rights"]
+        self.assertEqual([(rule["prefix"], rule["allow"]) for rule in rights], [("private/", []), ("", ["create"])])
 
     def test_encrypted_bucket(self):
         c, key = self.client, shoal.generate_bucket_key()

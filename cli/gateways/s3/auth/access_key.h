@@ -75,7 +75,7 @@ void s3_key_set_rule(struct s3_key *key, const char *bucket, const char *prefix,
 /* Allows those of the rights on which no rule decides, and leaves all other rules. Returns whether there are any. */
 bool s3_key_fill_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights);
 /* Removes the rights that rules give on this deleted bucket. A former owner may still create it again, and denials
- * stay. Returns whether the key has changed. */
+ * stay. Returns whether the key has changed. cli/python/shoal/buckets.py does the same. */
 bool s3_key_leave_bucket(struct s3_key *key, const char *bucket);
 bool s3_key_may_create_again(const struct s3_key *key, const char *bucket);
 /* The most specific rule that covers `name` and mentions the right decides. `key` is NULL for an anonymous client.

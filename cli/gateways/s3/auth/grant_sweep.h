@@ -1,6 +1,6 @@
 /* Takes the rights on a bucket that has ended from all keys, so that none reaches the next bucket of that name.
  *
- * A bucket can end without a sweep: the libraries delete only its record, and one without a record ends with its last
+ * A bucket can end without a sweep: the C library deletes only its record, and one without a record ends with its last
  * file. So a sweep also precedes each creation. It must spare the rights that an admin has given in advance. A grant
  * on a missing bucket therefore sweeps too, and then marks the bucket as awaited until it exists.
  *
