@@ -18,7 +18,7 @@ struct rm_tree {
 };
 
 /* The entry of a folder may be removed by name, as in "ls -r | xargs rm", but users often expect more of that. */
-static void rm_warn_of_folders(struct cli_args *args) {
+static void rm_warn_of_folders(struct cli_args *args, bool erases) {
     for (int i = 0; i < args->operand_count; i++) {
         char folder[NAMES_TEXT_SIZE];
         if (!names_is_folder(args->operands[i])) {
@@ -27,8 +27,9 @@ static void rm_warn_of_folders(struct cli_args *args) {
         if (names_read(args, args->operands[i], folder) != CLI_END) {
             continue;
         }
-        if (names_exist(args, folder)) {
-            cli_warning("rm %s: the files in this folder were not removed: use 'shoal rm -r'", folder);
+        if (erases ? names_have_versions(args, folder) : names_exist(args, folder)) {
+            cli_warning("rm %s: the files in this folder were not removed: use 'shoal rm -r%s'", folder,
+                        erases ? " --now" : "");
         }
     }
 }
@@ -171,7 +172,7 @@ static int rm_execute(struct cli_args *args, struct rm_command *c) {
     }
     int exit_code = batch_run_operands(args, &c->batch, &c->how);
     if (!cli_given(args, "version") && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
-        rm_warn_of_folders(args);
+        rm_warn_of_folders(args, c->now);
     }
     rm_print_receipt(args, c, NULL, exit_code);
     return exit_code;

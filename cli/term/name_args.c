@@ -310,7 +310,7 @@ bool names_exist_as_other_kind(const struct cli_args *args, const char *name) {
     return rc == 0;
 }
 
-static bool is_in_use(const struct cli_args *args, const char *prefix) {
+bool names_have_versions(const struct cli_args *args, const char *prefix) {
     return probe_prefix(args, prefix, true) == PREFIX_IN_USE;
 }
 
@@ -333,7 +333,7 @@ int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TE
         return CLI_STOP;
     }
     (void)snprintf(out, NAMES_TEXT_SIZE, "%.*s/", (int)size, text);
-    if (!names_is_bucket(text, size) || (shows_nothing(args, out) && is_in_use(args, other))) {
+    if (!names_is_bucket(text, size) || (shows_nothing(args, out) && names_have_versions(args, other))) {
         memcpy(out, other, sizeof(other));
     }
     return CLI_END;
@@ -484,7 +484,7 @@ static void note_empty_prefix(const struct cli_args *args, const char *prefix) {
     if (!has_hint && !is_on_terminal()) {
         return;
     }
-    if (!has_hint && is_in_use(args, prefix)) {
+    if (!has_hint && names_have_versions(args, prefix)) {
         (void)snprintf(hint, sizeof(hint), "; to list the removed files: %s",
                        SHELL_COMMAND(args, "ls --versions", prefix));
     }

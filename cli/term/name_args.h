@@ -56,6 +56,8 @@ int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TE
 int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
 /* Returns true if a current name starts with the prefix. Asks the node. */
 bool names_exist(const struct cli_args *args, const char *prefix);
+/* The same, but an old version counts too. */
+bool names_have_versions(const struct cli_args *args, const char *prefix);
 /* Returns true if a file has the name of this folder, a folder that of this file, or a folder in bucket default
  * that of this bucket. Asks the node. */
 bool names_exist_as_other_kind(const struct cli_args *args, const char *name);

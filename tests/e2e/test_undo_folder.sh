@@ -116,3 +116,11 @@ has "rm -r needs no state directory"
 eval "must $(advice)"
 has "its advice then only lists"
 grep -q '^restore ' stdout || fail "nothing is listed: $(cat stdout stderr)"
+
+begin flat/secret/
+must rm -r "$folder"
+must rm --now "$folder"
+grep -q "were not removed: use 'shoal rm -r --now'" stderr || fail "it seems to have erased the files: $(cat stderr)"
+must rm -r --now "$folder"
+refused 3 "" "an undo after the advised command" "$SHOAL" undo -r --since @0 "$folder"
+ok "rm --now of a folder's own entry tells how to erase its removed files"
