@@ -53,7 +53,11 @@ is check "$(cat stdout)" '7 equal, 0 missing, 0 different, 0 unchecked, 4 ignore
 holds 'check warns before a user deletes the directory' grep -q 'may exist only in src.*--no-ignore' stderr
 expect 1 'check --no-ignore lists the files' "$SHOAL" check --no-ignore src "$folder"
 holds 'check lists the diary' grep -q 'missing.*Private/diary' stdout
-ignores 3 '--include takes a path back' sync --include Private/diary src "$folder"
+must sync --include Private/diary src "$folder"
+must sync --include '*/' --include '*' --exclude 'app/*' src "$folder"
+must put -r --include '*/' --include '*.key' --exclude '*' src "$folder"
+is '--include takes no ignored path back' "$(stored "$folder")" "$shared"
+must sync --no-ignore --only Private/diary src "$folder"
 rm -r src/Private
 ignores 3 'sync --delete keeps an ignored stored file' sync --delete src "$folder"
 holds 'the stored file stays' has_stored "${folder}Private/diary"
@@ -151,6 +155,43 @@ refused 1 "${folder}app/.shoalignore:1: .*--no-ignore" 'so is a stored one' "$SH
 ignores 0 'the remedy fetches the tree' get -r --no-ignore "$folder" dst
 echo /build >src/app/.shoalignore
 ignores 3 'a corrected file replaces the stored one' sync --delete src "$folder"
+
+begin similar
+echo b >src/.shoalignore
+must sync --exclude Private src docs/extra/
+printf '%s\n' '*.key' 'private/' >src/.shoalignore
+doubt="src/.shoalignore:2: it does not protect 'Private'"
+refused 1 "$doubt" 'a line in another case stops put -r' "$SHOAL" put -r src "$folder"
+refused 1 "$doubt" 'and sync' "$SHOAL" sync src "$folder"
+refused 1 "$doubt" 'and a deletion' "$SHOAL" sync --back --delete --no-hold src docs/extra/
+printf 'a\n\357\274\260rivate\n' >src/.shoalignore
+refused 1 "$doubt" 'so does a full-width letter' "$SHOAL" sync src "$folder"
+mv src/.shoalignore src/.shoalignore.txt
+misnamed='src/.shoalignore.txt: .*rename it to .shoalignore'
+refused 1 "$misnamed" "Notepad's name stops sync" "$SHOAL" sync --only diary src "$folder"
+refused 1 "$misnamed" 'and a deletion' "$SHOAL" sync --back --delete --no-hold src docs/extra/
+is 'doubtful rules' "$(stored "$folder")" ''
+holds 'nothing is deleted' test -e src/Private/diary
+printf '%s\n' 'Private/' '*.key' '[A-C]' >src/.shoalignore
+echo upper >src/OTHER.KEY
+ignores 5 'a line with an effect or with brackets means its case' sync src "$folder"
+must get -r "$folder" dst
+must sync --back --delete dst "$folder"
+holds 'stored paths raise no doubt' test -e dst/OTHER.KEY
+printf '%s\n' 'private/' '!Private/' >src/.shoalignore
+ignores 1 "a line with '!' ends the doubt" sync src "$folder"
+
+begin later
+echo secret/ >>src/.shoalignore
+mirror later src "$folder"
+mkdir Secret
+echo plan >Secret/plan
+mv Secret src
+logs later "shoalignore:4: it does not protect 'Secret'"
+is 'a mirror stops at a new path' "$(stored "$folder")" "$shared"
+echo '!Secret/' >>src/.shoalignore
+wait_for 90 'the path that is not private' has_stored "${folder}Secret/plan"
+stop later
 
 begin watch
 mirror up src "$folder"

@@ -20,6 +20,7 @@
 #include "node/system/system.h"
 
 #define FILES_MAX 10000
+#define MISNAMED_PATH IGNORE_SHARED_PATH ".txt" /* Notepad adds that, and Explorer hides it. */
 
 /* An ignore file that is being read. */
 struct rules_place {
@@ -153,6 +154,32 @@ static int find_local(const struct rules_place *place, int directory) {
     return 0;
 }
 
+/* A local target matters only if the run would delete the file. The listings of a mirror's pass may not show that. */
+static bool needs_misnamed_rules(const struct rules_place *place) {
+    const struct transfer *t = place->side->transfer;
+    if (is_source(place->side)) {
+        return true;
+    }
+    if (!t->options->plan.delete_extra || t->pass) {
+        return false;
+    }
+    char *path = entries_join(place->directory->path, place->name);
+    const bool is_stored = entries_find(&t->source, path, false) != NULL;
+    free(path);
+    return !is_stored;
+}
+
+static void refuse_misnamed(const struct rules_place *place, int directory) {
+    struct transfer *t = place->side->transfer;
+    struct stat st;
+    if (t->ignore.exit_code != CLI_DONE || fstatat(directory, place->name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return;
+    }
+    if (fstatat(directory, IGNORE_SHARED_PATH, &st, AT_SYMLINK_NOFOLLOW) != 0 && needs_misnamed_rules(place)) {
+        t->ignore.exit_code = refuse(place, 0, "it has no effect under this name; rename it to " IGNORE_SHARED_PATH);
+    }
+}
+
 int ignore_files_enter(void *ctx, const struct tree_entry *directory, int fd) {
     const struct tree_side *side = ctx;
     if (side->transfer->options->no_ignore) {
@@ -162,6 +189,7 @@ int ignore_files_enter(void *ctx, const struct tree_entry *directory, int fd) {
     if (error != 0) {
         return error;
     }
+    refuse_misnamed(&(const struct rules_place){side, directory, MISNAMED_PATH}, fd);
     /* Another user's two-way sync keeps its state private. */
     const int own_error = find_local(&(const struct rules_place){side, directory, IGNORE_OWN_PATH}, fd);
     return own_error == EACCES ? 0 : own_error;

@@ -7,6 +7,7 @@
 
 #include "cli/term/name_args.h"
 #include "cli/tree/copy/ignore_files.h"
+#include "cli/tree/copy/ignore_review.h"
 #include "cli/tree/copy/kind.h"
 #include "cli/tree/copy/omissions.h"
 #include "cli/tree/plan/past.h"
@@ -83,7 +84,7 @@ static int list_enough(struct transfer *t, struct tree_scope *scope) {
         if (lacks_target(t)) {
             scope_make_whole(scope);
         } else if (!options->has_odd_names && !scope_widen(scope, &t->source, &t->destination)) {
-            if (!needs_whole(t)) {
+            if (!needs_whole(t) && !ignore_review_has_doubt(t)) {
                 return CLI_DONE;
             }
             scope_make_whole(scope);
@@ -170,6 +171,8 @@ static int examine(struct transfer *t, const struct tree_scope *scope) {
     t->is_partial = !scope_is_whole(scope);
     if (t->is_partial) {
         TRY(find_other_files(t, scope));
+    } else {
+        TRY(ignore_review_lines(t));
     }
     if (t->target_side.tree->swarm && may_delete(t)) {
         TRY(ignore_files_read(&t->target_side, scope, &t->destination));

@@ -406,7 +406,7 @@ static bool is_include_option(const struct filter_rule *rule) {
     return rule->kind == FILTER_INCLUDE && !rule->file;
 }
 
-static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
+static bool rules_exclude(struct filter *f, const char *path, bool is_directory) {
     struct filter_rule *include = NULL;
     for (size_t i = 0; i < f->count; i = end_of_option(f, i)) {
         struct filter_rule *rule = &f->rules[i];
@@ -423,11 +423,7 @@ static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
             return true;
         }
     }
-    const bool is_ignored = next_excludes(f, path, is_directory);
-    if (is_ignored && include) {
-        include->had_effect = true;
-    }
-    return is_ignored && !include;
+    return false;
 }
 
 enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_directory) {
@@ -437,7 +433,7 @@ enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_dir
         return FILTER_TAKEN;
     }
     path = normalize(path, normal);
-    if (is_excluded(f, path, is_directory)) {
+    if (rules_exclude(f, path, is_directory) || next_excludes(f, path, is_directory)) {
         return FILTER_EXCLUDED;
     }
 
@@ -489,7 +485,7 @@ bool filter_descends(const struct filter *f, const char *path) {
             return false;
         }
     }
-    if (!included && next_excludes(f, path, true)) {
+    if (next_excludes(f, path, true)) {
         return false;
     }
     return !has_only || selected;
