@@ -134,13 +134,24 @@ static void report_hold(const struct transfer *t, const struct plan_input *input
     if (t->plan.ends_hold) {
         cli_log("sync: deletions in %s are no longer held back", t->to);
     }
-    if (held > 0 && !t->is_partial) {
-        cli_error("sync: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, so their deletion is held back; "
-                  "mount their disk, or copy them back with 'sync --update%s' in the other direction; "
-                  "to delete them, run this sync once %swith --allow-empty, or always with --no-hold",
-                  t->from, held, t->plan.held + hold_count_files(input), t->to,
-                  t->options->bucket.updates ? " --bucket-settings" : "", t->pass ? "without --watch and " : "");
+    if (held == 0 || t->is_partial) {
+        return;
     }
+    const uint64_t total = t->plan.held + hold_count_files(input);
+    const char *once = t->pass ? "without --watch and " : "";
+    if (t->options->plan.direction == PLAN_RESTORE) {
+        cli_error("sync: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, so their deletion is held back; "
+                  "to delete them, run this sync once %swith --allow-empty, or always with --no-hold%s; "
+                  "only if the folder has lost them, copy them back with 'sync --update%s' in the other direction",
+                  t->from, held, total, t->to, once,
+                  t->options->no_trash ? "" : ", and those that were never stored move to the trash",
+                  option_to_copy_back(t->options));
+        return;
+    }
+    cli_error("sync: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, so their deletion is held back; "
+              "mount their disk, or copy them back with 'sync --update%s' in the other direction; "
+              "to delete them, run this sync once %swith --allow-empty, or always with --no-hold",
+              t->from, held, total, t->to, option_to_copy_back(t->options), once);
 }
 
 /* A later version can have an earlier time, as after `cp -p`. Only the user knows which version is the right one. */

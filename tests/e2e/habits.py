@@ -347,8 +347,16 @@ class ClosingLines(InDirectory):
             "fetched 1 file to down; replaced none",
         )
         self.assertIn(
-            "fetched 4 files to down; replaced 1 for good",
+            "fetched 4 files to down; replaced 1 (0 in the trash, 1 already stored)",
             typed("shoal get -r counts down"),
+        )
+        Path("down/a.txt").write_text("an edit")
+        self.assertIn(
+            "replaced 4 (1 in the trash, 3 already stored)",
+            typed("shoal get -r counts down"),
+        )
+        self.assertIn(
+            "replaced 4 for good", typed("shoal get -r --no-trash counts down")
         )
         self.assertIn(
             "dry run: nothing was changed", typed("shoal get -rn counts down")

@@ -103,6 +103,16 @@ echo 'part' | put 1 - parts/a
 must compose "${folder}joined" parts/a parts/a
 back -q
 trashes 0 'nor a composed file' "$SHOAL" get -r "$folder" www
+touch www/empty
+trashes 1 'an empty file is kept' back
+touch www/empty
+must put www/empty "${folder}blank"
+trashes 0 'but not if the folder has one' back
+
+begin crowded
+for n in 1 2 3 4 5 6 7 8 9; do echo "draft $n" >"www/$n"; done
+refused 1 'held back; to delete them.*--no-hold.*move to the trash; only if' 'many new files are held' back
+trashes 9 '--no-hold moves them to the trash' back --no-hold
 
 begin forgetful versions=0
 echo 'new page' | put 1 - "${folder}d/1"

@@ -263,6 +263,8 @@ static void add_transferred(struct receipt *r, const struct transfer *t, const s
 void receipt_end_tree(struct receipt *r, const struct transfer *t) {
     r->files += t->copied;
     r->kept += t->plan.kept_existing;
+    r->trashed += t->trashed;
+    r->has_trash = !t->options->no_trash;
     entries_finish(&r->earlier);
     for (size_t i = 0; i < t->source.count; i++) {
         if (t->source.all[i]->run.is_transferred) {

@@ -20,6 +20,8 @@ struct receipt {
     uint64_t kept;     /* by --no-clobber */
     uint64_t replaced; /* or removed */
     uint64_t unknown;  /* files that may have replaced one */
+    uint64_t trashed;  /* of the replaced local files */
+    bool has_trash;    /* The swarm has the content of the others. */
     char replaced_names[RECEIPT_NAMES_MAX][NAMES_TEXT_SIZE];
     bool has_brief_version; /* A plain undo might restore an older one. */
     struct shoal_version brief_version;

@@ -8,6 +8,7 @@
 #include "cli/term/shell_text.h"
 #include "cli/tree/copy/receipt.h"
 #include "crypto/digest.h"
+#include "crypto/minmax.h"
 
 static const char *plural(uint64_t count) {
     return count == 1 ? "" : "s";
@@ -98,7 +99,10 @@ void receipt_print_fetched(const struct receipt *r, const char *path) {
         return;
     }
     fprintf(stderr, " to %s; ", SHELL_WORD(path));
-    if (r->replaced > 0) {
+    if (r->replaced > 0 && r->has_trash) {
+        fprintf(stderr, "replaced %" PRIu64 " (%" PRIu64 " in the trash, %" PRIu64 " already stored)\n", r->replaced,
+                r->trashed, saturating_sub(r->replaced, r->trashed));
+    } else if (r->replaced > 0) {
         fprintf(stderr, "replaced %" PRIu64 " for good (--no-clobber keeps local files)\n", r->replaced);
     } else if (r->kept > 0) {
         fprintf(stderr, "kept %" PRIu64 " local file%s\n", r->kept, plural(r->kept));
