@@ -17,6 +17,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define FILES_MAX 10000
@@ -154,32 +155,6 @@ static int find_local(const struct rules_place *place, int directory) {
     return 0;
 }
 
-/* A local target matters only if the run would delete the file. The listings of a mirror's pass may not show that. */
-static bool needs_misnamed_rules(const struct rules_place *place) {
-    const struct transfer *t = place->side->transfer;
-    if (is_source(place->side)) {
-        return true;
-    }
-    if (!t->options->plan.delete_extra || t->pass) {
-        return false;
-    }
-    char *path = entries_join(place->directory->path, place->name);
-    const bool is_stored = entries_find(&t->source, path, false) != NULL;
-    free(path);
-    return !is_stored;
-}
-
-static void refuse_misnamed(const struct rules_place *place, int directory) {
-    struct transfer *t = place->side->transfer;
-    struct stat st;
-    if (t->ignore.exit_code != CLI_DONE || fstatat(directory, place->name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
-        return;
-    }
-    if (fstatat(directory, IGNORE_SHARED_PATH, &st, AT_SYMLINK_NOFOLLOW) != 0 && needs_misnamed_rules(place)) {
-        t->ignore.exit_code = refuse(place, 0, "it has no effect under this name; rename it to " IGNORE_SHARED_PATH);
-    }
-}
-
 int ignore_files_enter(void *ctx, const struct tree_entry *directory, int fd) {
     const struct tree_side *side = ctx;
     if (side->transfer->options->no_ignore) {
@@ -189,7 +164,6 @@ int ignore_files_enter(void *ctx, const struct tree_entry *directory, int fd) {
     if (error != 0) {
         return error;
     }
-    refuse_misnamed(&(const struct rules_place){side, directory, MISNAMED_PATH}, fd);
     /* Another user's two-way sync keeps its state private. */
     const int own_error = find_local(&(const struct rules_place){side, directory, IGNORE_OWN_PATH}, fd);
     return own_error == EACCES ? 0 : own_error;
@@ -283,6 +257,25 @@ static int read_in(const struct rules_place *place, const struct tree_scope *sco
     return side->tree->swarm ? read_stored(place, listed) : read_local_again(place);
 }
 
+/* A local target matters only if the run would delete the file. */
+static int refuse_misnamed(const struct tree_side *side, const struct tree_entry *file) {
+    const struct transfer *t = side->transfer;
+    if (side->tree->swarm || strcmp(sys_base_name(file->path), MISNAMED_PATH) != 0) {
+        return CLI_DONE;
+    }
+    if (!is_source(side) && (!t->options->plan.delete_extra || entries_find(&t->source, file->path, false))) {
+        return CLI_DONE;
+    }
+    char *path = entries_join(entry_stored_path(file->parent), IGNORE_SHARED_PATH);
+    const bool has_rules = ignored_find(t->filter, path, is_source(side)) != NULL;
+    free(path);
+    if (has_rules) {
+        return CLI_DONE;
+    }
+    return refuse(&(const struct rules_place){side, file->parent, MISNAMED_PATH}, 0,
+                  "it has no effect under this name; rename it to " IGNORE_SHARED_PATH);
+}
+
 int ignore_files_read(struct tree_side *side, const struct tree_scope *scope, const struct tree_entries *listing) {
     const struct transfer *t = side->transfer;
     const bool shows_names = side->tree->swarm ? !side->tree->swarm->ciphertext : side->root >= 0;
@@ -291,6 +284,8 @@ int ignore_files_read(struct tree_side *side, const struct tree_scope *scope, co
         const struct tree_entry *entry = listing->all[i];
         if (entry->is_directory && entry->state == ENTRY_PRESENT) {
             TRY(read_in(&(const struct rules_place){side, entry, IGNORE_SHARED_PATH}, scope, listing));
+        } else if (!entry->is_directory) {
+            TRY(refuse_misnamed(side, entry));
         }
     }
     return CLI_DONE;
