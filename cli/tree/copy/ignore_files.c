@@ -17,9 +17,11 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define FILES_MAX 10000
+#define MISNAMED_PATH IGNORE_SHARED_PATH ".txt" /* Notepad adds that, and Explorer hides it. */
 
 /* An ignore file that is being read. */
 struct rules_place {
@@ -255,6 +257,25 @@ static int read_in(const struct rules_place *place, const struct tree_scope *sco
     return side->tree->swarm ? read_stored(place, listed) : read_local_again(place);
 }
 
+/* A local target matters only if the run would delete the file. */
+static int refuse_misnamed(const struct tree_side *side, const struct tree_entry *file) {
+    const struct transfer *t = side->transfer;
+    if (side->tree->swarm || strcmp(sys_base_name(file->path), MISNAMED_PATH) != 0) {
+        return CLI_DONE;
+    }
+    if (!is_source(side) && (!t->options->plan.delete_extra || entries_find(&t->source, file->path, false))) {
+        return CLI_DONE;
+    }
+    char *path = entries_join(entry_stored_path(file->parent), IGNORE_SHARED_PATH);
+    const bool has_rules = ignored_find(t->filter, path, is_source(side)) != NULL;
+    free(path);
+    if (has_rules) {
+        return CLI_DONE;
+    }
+    return refuse(&(const struct rules_place){side, file->parent, MISNAMED_PATH}, 0,
+                  "it has no effect under this name; rename it to " IGNORE_SHARED_PATH);
+}
+
 int ignore_files_read(struct tree_side *side, const struct tree_scope *scope, const struct tree_entries *listing) {
     const struct transfer *t = side->transfer;
     const bool shows_names = side->tree->swarm ? !side->tree->swarm->ciphertext : side->root >= 0;
@@ -263,6 +284,8 @@ int ignore_files_read(struct tree_side *side, const struct tree_scope *scope, co
         const struct tree_entry *entry = listing->all[i];
         if (entry->is_directory && entry->state == ENTRY_PRESENT) {
             TRY(read_in(&(const struct rules_place){side, entry, IGNORE_SHARED_PATH}, scope, listing));
+        } else if (!entry->is_directory) {
+            TRY(refuse_misnamed(side, entry));
         }
     }
     return CLI_DONE;
