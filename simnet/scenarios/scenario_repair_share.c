@@ -18,6 +18,7 @@
 #define SETTLE_MS 400 /* The running fetches end within this time. */
 #define SOON_MS 30000
 #define NEW_FILES 10
+#define PRIORITY_TURNS 3
 #define BALLAST_CONTENT 1000000
 #define MIB (UINT64_C(1) << 20)
 
@@ -261,7 +262,7 @@ void scenario_rebuild_new_chunks(struct script *s) {
 
 /* The clients write to an arc that the new node does not get, so only its sources see them. */
 void scenario_rebalance_share(struct script *s) {
-    struct filling f = begin_filling(s, FOUNDERS, 480, 0);
+    struct filling f = begin_filling(s, FOUNDERS, 480, 600);
     const uint64_t idle = rate_beside(&f, LOAD_NONE);
     while (!s->failed && groups_places(node_groups(node_of(&f, 1)), f.group, number_of(&f, NEWCOMER))) {
         f.group++;
@@ -271,9 +272,17 @@ void scenario_rebalance_share(struct script *s) {
     script_expect(s, loaded <= idle * 4 / 10, "rebalancing takes as much as a rebuild");
     set_priority(&f, NEWCOMER, CLIENT_PRIORITY_BACKGROUND);
     script_expect(s, a_source_shows_limit(&f), "the status hides that the sources yield");
-    run_load(&f, LOAD_NONE, SETTLE_MS); /* The earlier fetches still wait at their sources. */
-    const uint64_t favoured = rate_beside(&f, LOAD_WRITES);
-    script_expect(s, favoured >= idle * 8 / 10, "its priority gets %" PRIu64 " of %" PRIu64 " chunks", favoured, idle);
+    run_load(&f, LOAD_WRITES, PACE_PERIOD_MS); /* The earlier fetches still wait at their sources. */
+
+    /* The rate varies with the number of sources that have work, so both loads take turns. */
+    uint64_t favoured = 0, unloaded = 0;
+    for (int turn = 0; turn < PRIORITY_TURNS; turn++) {
+        favoured += rate_beside(&f, LOAD_WRITES);
+        unloaded += rate_beside(&f, LOAD_NONE);
+    }
+    script_expect(s, favoured >= unloaded * 8 / 10, "its priority gets %" PRIu64 " of %" PRIu64 " chunks", favoured,
+                  unloaded);
+    script_expect(s, favoured >= PRIORITY_TURNS * idle * 6 / 10, "its priority does not speed up rebalancing");
 
     const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = CLIENT_BANDWIDTH_MIN};
     (void)fixture_exchange(f.fixture, NEWCOMER, &limit);
