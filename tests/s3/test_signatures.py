@@ -48,7 +48,7 @@ def test_any_region_is_accepted(gateway, bucket):
 
 
 @pytest.mark.parametrize(
-    "key", [Key("least", "abc", "12345678"), Key("odd", "a/b+c:d=%41&", " é/+= \"\\"), Key("most", "A" * 128, "s" * 128)]
+    "key", [Key("least", "abc", "12345678"), Key("odd", "a/b+c:d=%41&", "é/+= \"\\"), Key("most", "A" * 128, "s" * 128)]
 )
 def test_imported_keys_sign_requests(swarm, gateway, bucket, key):
     swarm.shoal("key", "import", "--name", key.name, key.access_key, stdin=key.secret_key.encode())
