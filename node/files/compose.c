@@ -30,6 +30,7 @@
 #include "node/machine/rows/row_digest.h"
 #include "node/wire/pieces.h"
 
+#define CORRUPT_RETRY_MS 3000                /* A faulty read can make the only reachable copy seem corrupt. */
 #define PARTS_AHEAD 16                       /* sources that one composition queries ahead */
 #define PARTS_REQUESTED_MAX 512              /* above this total, each queries one at a time */
 #define PARTS_BYTES_MAX (32u * 1024u * 1024) /* memory for the source lists of all compositions */
@@ -458,9 +459,10 @@ static void read_failed(struct composing *c, int status) {
     if (c->missed_ms == 0) {
         c->missed_ms = now;
     }
+    const uint64_t retry_ms = status == ERR_CORRUPT ? CORRUPT_RETRY_MS : FILES_TIMEOUT_MS;
     if (status == ERR_NOT_FOUND) {
         fail(c, part, ERR_STALE, "a chunk of the file is missing; retry, and check 'shoal status' if this persists");
-    } else if (status == ERR_CORRUPT || now > c->missed_ms + FILES_TIMEOUT_MS + files_slowness_ms(c->files)) {
+    } else if (now > c->missed_ms + retry_ms + files_slowness_ms(c->files)) {
         fail(c, part, status, NULL);
     }
 }
