@@ -104,7 +104,11 @@ check_acceptance() {
     expect 0 'empties the record' shoal 1 lost --record
     wait_for 60 'the end of the note' eval '! has_note'
     for bucket in $BUCKETS; do
-        must nightly "$bucket"
+        run nightly "$bucket"
+        if [ "$status" -ne 0 ]; then # The bucket has lost half of its files.
+            grep -q 'held back.*once with --allow-empty' "$work/stderr" || fail "$bucket: $(cat "$work/stderr")"
+            must shoal 1 sync --delete --allow-empty --back "nightly/$bucket" "$bucket/"
+        fi
     done
     ! diff -rq before nightly >/dev/null || fail 'nothing is deleted after the acceptance'
     converges 'the mirrors delete again' nightly mirrors
