@@ -34,13 +34,6 @@ static bool begin_walk(void *ctx, uint32_t group) {
     return true;
 }
 
-static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
-    (void)ctx;
-    out->kind = QUERY_BUCKETS;
-    out->u.buckets.after = page->name;
-    out->u.buckets.after_partition = (uint32_t)page->position;
-}
-
 static int read_row(void *ctx, struct leader_task_page *page) {
     struct content_sums *sums = &((struct files *)ctx)->arc_contents[page->group].partial;
     struct bucket_row row;
@@ -98,7 +91,7 @@ int history_count_new(struct files *f) {
                                               .retry_ms = f->params.tuning.old_versions_every_ms,
                                               .delay_ms = COUNT_DELAY_MS,
                                               .wanted = begin_walk,
-                                              .build_query = build_query,
+                                              .build_query = files_query_arc_buckets,
                                               .row = read_row,
                                               .rewind = end_page,
                                               .ctx = f};
