@@ -329,6 +329,20 @@ class ClosingLines(InDirectory):
                     follow(typed("shoal " + line))
                     self.assertEqual(stored(name), "a.txt")
 
+    def test_a_put_offers_no_undo_of_a_skipped_version(self):
+        skipped = 0
+        for attempt in range(20):
+            name = f"burst/{attempt}"
+            piped(f"shoal put b.txt {name} && shoal put a.txt {name}")
+            line = typed(f"shoal put b.txt {name}")
+            follow(line)
+            if "is not kept" in line:
+                skipped += 1
+                self.assertIn("; to list the kept versions: ", line)
+                break
+            self.assertEqual(stored(name), "a.txt")
+        self.assertEqual(skipped, 1)
+
     def test_counts(self):
         self.assertEqual(
             typed("shoal put a.txt counts/"),

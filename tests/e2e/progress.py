@@ -126,7 +126,7 @@ def overwrite(writer: int) -> None:
     assert "(a new bucket); replaced none" in piped(put).stderr
     for _ in range(30):
         line = piped(put).stderr
-        assert "; replaced 1; to restore: shoal undo" in line, line
+        assert "; replaced 1" in line, line
 
 
 def check_early_lookups() -> None:

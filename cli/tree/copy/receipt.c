@@ -78,6 +78,20 @@ static void compare_with_buckets(struct receipt *r, struct shoal *shoal) {
     shoal_op_free(op);
 }
 
+/* Only the node knows by its own clock whether a version has lived long enough to be kept. */
+static void find_brief_version(struct receipt *r, struct shoal *shoal) {
+    const struct shoal_file *file;
+    struct shoal_op *op =
+        shoal_op_set_timeout(shoal_stat(shoal, r->replaced_names[0], &r->brief_version), STAT_WAIT_MS);
+    const int rc = shoal_file_info(op, &file);
+    if (rc == 0) {
+        r->brief_fate = RECEIPT_BRIEF_KEPT;
+    } else if (rc == SHOAL_ERR_NOT_FOUND) {
+        r->brief_fate = RECEIPT_BRIEF_SKIPPED;
+    }
+    shoal_op_free(op);
+}
+
 /* A late response still has the settings, but it may include this command's files. */
 void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
     if (r->bucket_lookup) {
@@ -89,6 +103,9 @@ void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
     if (!r->is_new_bucket && r->is_missing_bucket && r->files > 0 && r->replaced == 0 && shoal) {
         r->is_new_bucket = true;
         compare_with_buckets(r, shoal);
+    }
+    if (r->is_shown && r->has_brief_version && r->replaced == 1 && r->brief_fate == RECEIPT_BRIEF_UNKNOWN && shoal) {
+        find_brief_version(r, shoal);
     }
 }
 

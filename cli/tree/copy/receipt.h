@@ -25,6 +25,7 @@ struct receipt {
     char replaced_names[RECEIPT_NAMES_MAX][NAMES_TEXT_SIZE];
     bool has_brief_version; /* A plain undo might restore an older one. */
     struct shoal_version brief_version;
+    enum { RECEIPT_BRIEF_UNKNOWN, RECEIPT_BRIEF_KEPT, RECEIPT_BRIEF_SKIPPED } brief_fate;
 
     /* Of the last tree: */
     struct tree_entries earlier; /* during its run: one page of the names that the target folder had */

@@ -34,6 +34,10 @@ static bool keeps_nothing(const struct receipt *r) {
     return r->has_retention && r->undo_ms == 0;
 }
 
+static void print_listing(const struct receipt *r, const char *place) {
+    fprintf(stderr, "; to list the kept versions: %s", SHELL_COMMAND(r->args, "ls --versions", place));
+}
+
 static void print_undo(const struct receipt *r, const char *place, const char *back) {
     const char *names[RECEIPT_NAMES_MAX + 1] = {0};
     char version[HEX_SIZE(VERSION_SIZE)], verb[sizeof("undo --version ") + sizeof(version)] = "undo";
@@ -42,14 +46,19 @@ static void print_undo(const struct receipt *r, const char *place, const char *b
               stderr);
         return;
     }
-    if (r->args->command == &command_mv && !back) { /* An undo alone would leave the moved files without a name. */
-        fprintf(stderr, "; to list the kept versions: %s", SHELL_COMMAND(r->args, "ls --versions", place));
+    if (r->replaced == 1 && r->brief_fate == RECEIPT_BRIEF_SKIPPED) {
+        fputs(", which was only just stored and is not kept", stderr);
+    }
+    const bool may_be_skipped = r->has_brief_version && (r->replaced > 1 || r->brief_fate != RECEIPT_BRIEF_KEPT);
+    const bool needs_move = r->args->command == &command_mv && !back; /* An undo would replace the moved files. */
+    if (may_be_skipped || needs_move) {
+        print_listing(r, place);
         return;
     }
-    if (r->replaced > (r->has_brief_version ? 1 : RECEIPT_NAMES_MAX)) {
+    if (r->replaced > RECEIPT_NAMES_MAX) {
         fputs("; 'shoal undo NAME...' restores them", stderr);
         if (place) {
-            fprintf(stderr, "; to list the kept versions: %s", SHELL_COMMAND(r->args, "ls --versions", place));
+            print_listing(r, place);
         }
         return;
     }
