@@ -115,7 +115,7 @@ int cli_logs_open_access(const char *path) {
         logs->of[ACCESS] = logs->of[OUTPUT];
         return CLI_DONE;
     }
-    const int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
+    const int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0660); /* It names private files. */
     if (fd < 0) {
         cli_error("cannot open the access log %s: %s", path, strerror(errno));
         return CLI_FAILED;

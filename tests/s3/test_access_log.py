@@ -42,6 +42,7 @@ def read_log(path):
     lines, sessions = [], {}
     text = path.read_text(encoding="ascii")
     assert re.fullmatch(r"[ -~\n]*", text)
+    assert path.stat().st_mode & 0o007 == 0
     whole_lines = text.split("\n")[:-1]  # A running gateway may have written a part of the last one.
     for words in sorted((line.split(" ") for line in whole_lines), key=lambda words: words[8]):
         fields, effects = {}, []
