@@ -42,6 +42,8 @@ static void read_bucket(struct receipt *r) {
         r->has_retention = true;
         r->is_automatic = bucket->is_automatic;
         r->undo_ms = bucket->undo_ms;
+        /* Only automatic retention skips a version, and only in favour of an older one. */
+        r->skips_no_version = !bucket->is_automatic || bucket->old_versions == 0;
     }
     r->is_missing_bucket = rc == SHOAL_ERR_NOT_FOUND && strcmp(r->bucket, "default") != 0;
     shoal_op_free(r->bucket_lookup);
@@ -104,7 +106,8 @@ void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
         r->is_new_bucket = true;
         compare_with_buckets(r, shoal);
     }
-    if (r->is_shown && r->has_brief_version && r->replaced == 1 && r->brief_fate == RECEIPT_BRIEF_UNKNOWN && shoal) {
+    const bool is_in_doubt = r->has_brief_version && !r->skips_no_version && r->brief_fate == RECEIPT_BRIEF_UNKNOWN;
+    if (r->is_shown && is_in_doubt && r->replaced == 1 && shoal) {
         find_brief_version(r, shoal);
     }
 }

@@ -41,6 +41,7 @@ struct receipt {
     bool has_retention;     /* The next two are known. */
     bool is_automatic;
     uint64_t undo_ms;
+    bool skips_no_version; /* false if that is unknown */
     char similar_bucket[SHOAL_BUCKET_MAX + 1];
 };
 

@@ -49,13 +49,14 @@ static void print_undo(const struct receipt *r, const char *place, const char *b
     if (r->replaced == 1 && r->brief_fate == RECEIPT_BRIEF_SKIPPED) {
         fputs(", which was only just stored and is not kept", stderr);
     }
-    const bool may_be_skipped = r->has_brief_version && (r->replaced > 1 || r->brief_fate != RECEIPT_BRIEF_KEPT);
+    const bool is_kept = r->skips_no_version || (r->replaced == 1 && r->brief_fate == RECEIPT_BRIEF_KEPT);
+    const bool may_be_skipped = r->has_brief_version && !is_kept;
     const bool needs_move = r->args->command == &command_mv && !back; /* An undo would replace the moved files. */
     if (may_be_skipped || needs_move) {
         print_listing(r, place);
         return;
     }
-    if (r->replaced > RECEIPT_NAMES_MAX) {
+    if (r->replaced > (r->has_brief_version ? 1 : RECEIPT_NAMES_MAX)) {
         fputs("; 'shoal undo NAME...' restores them", stderr);
         if (place) {
             print_listing(r, place);
