@@ -11,14 +11,16 @@
 
 /* Format 2 adds packs, sorted catalogues and lost versions. An older directory gets it with its next snapshot. Format 3
  * adds buckets with the layout fs, and format 4 those with sse=required and spaces with history settings. Format 5
- * adds gaps, which an earlier release would take for removals. Only a snapshot that needs one of these three formats
- * has it. */
+ * adds gaps, which an earlier release would take for removals. Format 6 adds daily snapshots, which it would delete,
+ * and the S3 configuration of S3_FORMAT, with which it would publish files. Only a snapshot that needs one of these
+ * four formats has it. */
 #define ARCHIVE_FORMAT_LOG 1
 #define ARCHIVE_FORMAT_PACKS 2
 #define ARCHIVE_FORMAT_TREES 3
 #define ARCHIVE_FORMAT_SETTINGS 4
 #define ARCHIVE_FORMAT_GAPS 5
-#define ARCHIVE_FORMAT_NEWEST ARCHIVE_FORMAT_GAPS
+#define ARCHIVE_FORMAT_SAFE_DEFAULTS 6
+#define ARCHIVE_FORMAT_NEWEST ARCHIVE_FORMAT_SAFE_DEFAULTS
 #define ARCHIVE_KEEP_DEFAULT 7
 #define ARCHIVE_KEEP_MAX 100000
 #define ARCHIVE_BLOCKS "blocks"

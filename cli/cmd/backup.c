@@ -24,12 +24,14 @@
 #include "cli/tree/disk/node_guard.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/base/s3_config.h"
 #include "node/system/disk.h"
 #include "node/system/system.h"
 
 /* A run that fills the disk frees its temporary files when it ends, so a full disk has up to this much free space. */
 #define FULL_DISK_BYTES (UINT64_C(16) << 20)
 #define FULL_DISK_PERCENT 1
+#define SAFE_DEFAULTS_PROTOCOL 16 /* came with ARCHIVE_FORMAT_SAFE_DEFAULTS */
 
 static const struct saved_retention automatic_retention = {.keep = ARCHIVE_KEEP_DEFAULT, .keeps_days = true};
 
@@ -136,6 +138,32 @@ static int check_for_loss(struct backup_run *b) {
     return losses_stamp(b->shoal, NULL, &b->evidence.loss_stamp);
 }
 
+static bool has_s3_format(struct catalog *catalog) {
+    char *key = catalog_key("space", S3_CONFIG_SPACE, S3_FORMAT_ROW);
+    char *value = catalog_get(catalog, key);
+    const bool exists = value != NULL;
+    free(value);
+    free(key);
+    return exists;
+}
+
+/* Until then an operator may return to the previous release, which must be able to use the directory (I16). */
+static bool is_upgrade_final(struct shoal *shoal) {
+    const struct shoal_upgrade *upgrade;
+    struct shoal_op *op = shoal_upgrade(shoal, SHOAL_UPGRADE_SHOW);
+    const bool is_pending = shoal_upgrade_result(op, &upgrade) == 0 && upgrade->active < SAFE_DEFAULTS_PROTOCOL;
+    shoal_op_free(op);
+    return !is_pending;
+}
+
+static bool needs_safe_defaults(struct backup_run *b) {
+    const bool may_keep_daily = b->retention.keeps_days && b->archive.count >= b->retention.keep;
+    if (!may_keep_daily && !has_s3_format(&b->catalog)) {
+        return false;
+    }
+    return b->archive.format >= ARCHIVE_FORMAT_SAFE_DEFAULTS || is_upgrade_final(b->shoal);
+}
+
 static int commit_catalog(struct backup_run *b) {
     catalog_count(&b->catalog, &b->totals);
     b->snapshot.lost_versions = b->totals.lost_versions;
@@ -146,6 +174,9 @@ static int commit_catalog(struct backup_run *b) {
     b->snapshot.format = b->totals.trees > 0 ? ARCHIVE_FORMAT_TREES : ARCHIVE_FORMAT_PACKS;
     if (b->totals.sse_buckets > 0 || b->totals.history_spaces > 0) {
         b->snapshot.format = ARCHIVE_FORMAT_SETTINGS;
+    }
+    if (needs_safe_defaults(b)) {
+        b->snapshot.format = ARCHIVE_FORMAT_SAFE_DEFAULTS;
     }
     TRY(catalog_store(&b->archive, &b->catalog, &b->previous, &b->snapshot.catalog));
     return saved_snapshot_commit(&b->archive, &b->snapshot);

@@ -304,9 +304,9 @@ describe_swarm 3 | sed -E '/"automatic":true/ { s/"keep_seconds":[0-9]+/"keep_se
 check_fences 3 "$(cat "$fixture/token.txt")"
 
 [ "$(cut -d ' ' -f 2- "$b/shoal-backup" | jq .format)" = 2 ] || fail "release 0.3.0 would write into this backup"
-header='{"format":6}'
+header='{"format":7}'
 echo "$(printf %s "$header" | b2sum -l 256 | cut -d ' ' -f 1) $header" >"$b/shoal-backup"
-refused 1 'format 6' "a later format" shoal 1 backup "$b"
+refused 1 'format 7' "a later format" shoal 1 backup "$b"
 
 # --- the folders above a single file ----------------------------------------------------------------------------------
 

@@ -72,11 +72,12 @@ refused 2 "'auto' or a number" "another word" shoal 1 backup --keep all chosen
 
 SHOAL=$old on_days '1 2 3 4 5 6 7' earlier
 on_days '8 9' earlier
+refused 1 'format 6' "it would delete the daily snapshots" "$old" backup -d 1 earlier
 has_snapshots "its default becomes automatic" earlier 1 2 3 4 5 6 7 8 9
-expect 0 "it reads the new snapshots" "$old" backup --verify earlier
 SHOAL=$old on_days '1 1 1 1 1 1 1 1 1' --keep 9 earlier-chosen
 on_days 2 earlier-chosen
 has_snapshots "its --keep stays exact" earlier-chosen 2 3 4 5 6 7 8 9 10
+expect 0 "it reads the snapshots of a chosen --keep" "$old" backup --verify earlier-chosen
 
 # --- a full disk ------------------------------------------------------------------------------------------------------
 

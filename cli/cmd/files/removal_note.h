@@ -1,7 +1,8 @@
 /* The versions that one `rm -r` has removed, so that `undo -r` restores exactly those. The swarm knows only when each
  * version ended, by the clock of its arc's leader, and that cannot separate two removals reliably.
  *
- * A note is a file of 8-byte keys in the state directory, and holds no names. Its id is its time in hexadecimal. */
+ * A note is a file of 8-byte keys in the state directory, and holds no names. Its id is its time in hexadecimal.
+ * Readers ignore an unknown suffix, so another layout needs a new one. */
 #ifndef SHOAL_CLI_REMOVAL_NOTE_H
 #define SHOAL_CLI_REMOVAL_NOTE_H
 
