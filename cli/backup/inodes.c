@@ -68,13 +68,17 @@ bool inode_get_xattr(const struct saved_version *version, size_t index, struct s
     return valid;
 }
 
-/* Decodes a struct fs_description (node/machine/fs): {standing, time, digest}, the attributes and the system part. */
-static void decode_put(const struct saved_xattr *object, struct shoal_attributes *ret_put,
-                       struct shoal_system *ret_system) {
+/* Decodes a struct fs_description (node/machine/fs): {standing, time, digest}, the attributes and the system part.
+ * Returns the offset of the summary, or 0 if this is another attribute or is malformed. */
+static size_t decode_put(const struct saved_xattr *object, struct shoal_attributes *ret_put,
+                         struct shoal_system *ret_system) {
     const size_t size = object->size;
     struct shoal_attributes put = {0};
     struct shoal_system system = {0};
     struct cbor_reader reader;
+    if (strcmp(object->name, INODE_OWN_XATTRS "object") != 0) {
+        return 0;
+    }
     cbor_reader_init(&reader, object->value, size);
     for (int group = 0; group < 2; group++) {
         (void)cbor_get_array(&reader, size);
@@ -85,22 +89,45 @@ static void decode_put(const struct saved_xattr *object, struct shoal_attributes
 
     (void)cbor_get_array(&reader, size);
     (void)cbor_get_uint(&reader, UINT64_MAX); /* the flags */
+    const size_t offset = reader.offset;
     system.summary = cbor_get_bytes(&reader, size, &system.summary_size);
     system.details = cbor_get_bytes(&reader, size, &system.details_size);
-    if (!reader.error) {
-        *ret_put = put;
-        *ret_system = system;
+    if (reader.error) {
+        return 0;
     }
+    *ret_put = put;
+    *ret_system = system;
+    return offset;
 }
 
 void inode_get_put(const struct saved_version *version, struct saved_xattr *space, struct shoal_attributes *ret_put,
                    struct shoal_system *ret_system) {
     for (size_t i = 0; version->inode && inode_get_xattr(version, i, space); i++) {
-        if (strcmp(space->name, INODE_OWN_XATTRS "object") == 0) {
-            decode_put(space, ret_put, ret_system);
+        if (decode_put(space, ret_put, ret_system) != 0) {
             return;
         }
     }
+}
+
+bool xattr_get_system(const struct saved_xattr *xattr, struct shoal_system *out) {
+    return decode_put(xattr, &(struct shoal_attributes){0}, out) != 0;
+}
+
+void xattr_shrink_system(struct saved_xattr *xattr, const struct shoal_system *system) {
+    struct shoal_system old;
+    struct buf value;
+    const size_t start = decode_put(xattr, &(struct shoal_attributes){0}, &old);
+    CHECK(start != 0);
+    const size_t end = (size_t)((const uint8_t *)old.details - xattr->value) + old.details_size;
+    buf_init(&value, sizeof(xattr->value));
+    buf_append(&value, xattr->value, start);
+    cbor_put_bytes(&value, system->summary, system->summary_size);
+    cbor_put_bytes(&value, system->details, system->details_size);
+    buf_append(&value, xattr->value + end, xattr->size - end);
+    CHECK(!value.error);
+    memcpy(xattr->value, value.bytes, value.size);
+    xattr->size = value.size;
+    buf_release(&value);
 }
 
 bool version_has_sse(const struct saved_version *version) {

@@ -30,6 +30,10 @@ bool inode_get_xattr(const struct saved_version *version, size_t index,
  * without an inode, the outputs stay unchanged. */
 void inode_get_put(const struct saved_version *version, struct saved_xattr *space, struct shoal_attributes *ret_put,
                    struct shoal_system *ret_system);
+/* The first returns false unless the attribute has a system part. The second replaces that with one that is no larger.
+ */
+bool xattr_get_system(const struct saved_xattr *xattr, struct shoal_system *out);
+void xattr_shrink_system(struct saved_xattr *xattr, const struct shoal_system *system);
 bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size);
 bool inode_is_valid(const char *name, const struct saved_version *version);
 

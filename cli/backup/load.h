@@ -62,9 +62,14 @@ struct load_sender {
     const struct archive *archive;
     struct progress progress;
     atomic_uint_fast64_t sent_bytes;
-    atomic_bool corrupt; /* a block of the backup is */
-    atomic_bool has_warned_of_master_key;
+    atomic_bool corrupt;      /* a block of the backup is */
+    struct file_users *users; /* NULL if the restore itself brings the S3 keys, or stores no new file */
+    atomic_bool has_warned_of_master_key, has_warned_of_users;
 };
+/* load_files.c: drops the S3 owner and ACL of a saved file if they might mean other keys in this swarm. `system` then
+ * points into `space`, which must be empty. */
+int load_fit_users(struct load_sender *sender, struct shoal *shoal, const char *shown_name, struct buf *space,
+                   struct shoal_system *system);
 /* load_files.c: stores the content of a saved version. It does not report CLI_PRECONDITION. */
 int load_content(struct load_sender *sender, struct shoal *shoal, const char *name, const struct saved_version *version,
                  struct shoal_change_options *options, struct shoal_version *ret_version);

@@ -8,6 +8,7 @@
 #include "cli/backup/listing.h"
 #include "cli/backup/load.h"
 #include "cli/backup/selection.h"
+#include "cli/bucket/namesakes.h"
 #include "cli/lib/shoal_encryption.h"
 #include "cli/tree/plan/file_access.h"
 #include "cli/tree/plan/file_time.h"
@@ -108,6 +109,24 @@ static bool requires_sse(struct shoal *shoal, const char *name) {
     const bool is_required = shoal_bucket_sse_result(op, &sse) == 0 && sse == SHOAL_SSE_REQUIRED;
     shoal_op_free(op);
     return is_required;
+}
+
+int load_fit_users(struct load_sender *sender, struct shoal *shoal, const char *shown_name, struct buf *space,
+                   struct shoal_system *system) {
+    bool keeps = true;
+    if (sender->users) {
+        TRY(file_users_admit(sender->users, shoal, system, &keeps));
+    }
+    if (keeps) {
+        return CLI_DONE;
+    }
+    if (!atomic_exchange(&sender->has_warned_of_users, true)) {
+        cli_warning("files such as %s are restored without their S3 owner and ACL, whose names may mean other keys in "
+                    "this swarm",
+                    shown_name);
+    }
+    *system = system_of_copy(system, space);
+    return CLI_DONE;
 }
 
 int load_content(struct load_sender *sender, struct shoal *shoal, const char *name, const struct saved_version *version,

@@ -124,10 +124,26 @@ static int write_content(struct name_job *j) {
     return rc;
 }
 
+static int fit_users(const struct name_job *j, struct saved_xattr *xattr) {
+    struct shoal_system system;
+    struct buf record;
+    if (!xattr_get_system(xattr, &system)) {
+        return CLI_DONE;
+    }
+    buf_init(&record, SIZE_MAX);
+    const int rc = load_fit_users(j->loader->params->sender, j->loader->access.shoal, j->name, &record, &system);
+    if (system.summary == record.bytes && record.size > 0) {
+        xattr_shrink_system(xattr, &system);
+    }
+    buf_release(&record);
+    return rc;
+}
+
 static int set_attributes(struct name_job *j, uint64_t inode) {
     struct fs_access *access = &j->loader->access;
     struct saved_xattr xattr;
     for (size_t i = 0; inode_get_xattr(&j->version, i, &xattr); i++) {
+        TRY(fit_users(j, &xattr));
         const struct shoal_fs_call set_xattr = {.kind = SHOAL_FS_SETXATTR,
                                                 .inode = inode,
                                                 .name = xattr.name,

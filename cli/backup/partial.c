@@ -15,10 +15,10 @@
 #include "cli/backup/saved_bucket.h"
 #include "cli/backup/selection.h"
 #include "cli/bucket/namesakes.h"
+#include "cli/lib/shoal_gateway.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-#include "cli/tree/plan/file_access.h"
 #include "cli/tree/plan/file_time.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -32,8 +32,6 @@ struct restorer {
     const struct partial_params *params;
     bool only_repairs;
     struct load_sender sender;
-    json_t *namesakes; /* see namesakes_find */
-    atomic_bool has_warned_of_namesake;
     atomic_uint_fast64_t restored, repaired, unchanged, differing;
     atomic_int failure; /* an exit code */
 };
@@ -181,29 +179,18 @@ static void outlast_brief_version(uint64_t stored_ms) {
     }
 }
 
-/* The result may point into `record`. */
-static struct shoal_system without_namesakes(const struct name_restore *r, const struct shoal_system *system,
-                                             struct buf *record) {
-    if (!namesakes_reach_file(r->restorer->namesakes, system)) {
-        return *system;
-    }
-    if (!atomic_exchange(&r->restorer->has_warned_of_namesake, true)) {
-        cli_warning("files such as %s are restored without their S3 owner and ACL, because the swarm knows another key "
-                    "by a name in those",
-                    r->shown);
-    }
-    return system_of_copy(system, record);
-}
-
 static int store_saved(const struct name_restore *r, const struct saved_version *version, bool if_absent,
                        struct shoal_version if_version) {
+    struct shoal_system system = version->system;
     struct buf record;
     buf_init(&record, SIZE_MAX);
-    const int rc =
-        store(r, version,
-              SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
-                            .attributes = attributes_of_copy(version->attributes, version->modified_ms),
-                            .system = without_namesakes(r, &version->system, &record), .lock = version->lock));
+    int rc = load_fit_users(&r->restorer->sender, r->shoal, r->shown, &record, &system);
+    if (rc == CLI_DONE) {
+        rc = store(r, version,
+                   SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
+                                 .attributes = attributes_of_copy(version->attributes, version->modified_ms),
+                                 .system = system, .lock = version->lock));
+    }
     buf_release(&record);
     return rc;
 }
@@ -317,10 +304,16 @@ static int restore_parent(const struct name_restore *r, const struct catalog_ite
     if (!partial_needs_parent(r->restorer->params, parent, &saved) || has_current_version(r)) {
         return CLI_DONE;
     }
-    const int rc = load_content(
-        &r->restorer->sender, r->shoal, r->name, &saved,
-        SHOAL_OPTIONS(shoal_change_options, .if_absent = true, .attributes = saved.attributes, .system = saved.system),
-        &(struct shoal_version){0});
+    struct buf record;
+    buf_init(&record, SIZE_MAX);
+    int rc = load_fit_users(&r->restorer->sender, r->shoal, r->shown, &record, &saved.system);
+    if (rc == CLI_DONE) {
+        rc = load_content(&r->restorer->sender, r->shoal, r->name, &saved,
+                          SHOAL_OPTIONS(shoal_change_options, .if_absent = true, .attributes = saved.attributes,
+                                        .system = saved.system),
+                          &(struct shoal_version){0});
+    }
+    buf_release(&record);
     return rc == CLI_PRECONDITION ? CLI_DONE : rc;
 }
 
@@ -372,32 +365,21 @@ int partial_repair(const struct partial_params *params, uint64_t *ret_repaired, 
 }
 
 /* Only an admin can read the swarm's keys. */
-static int find_namesakes(const struct partial_params *params, json_t *ids) {
-    struct shoal *shoal = NULL;
-    int access, rc = CLI_DONE;
-    json_t *holders = saved_holders_load(params->catalog);
-    if (json_object_size(holders) == 0 || params->only_repairs) {
-        goto done;
-    }
-    rc = cli_connect(params->args, NULL, -1, &shoal);
-    if (rc != CLI_DONE) {
-        goto done;
-    }
-    rc = bucket_read_access(shoal, &access);
-    if (rc == CLI_DONE && access == SHOAL_ACCESS_ADMIN) {
-        rc = namesakes_find(shoal, holders, ids);
-    }
-done:
-    shoal_close(shoal);
+static int read_users(const struct partial_params *params, struct shoal *shoal, struct file_users *out) {
+    struct shoal_digest swarm;
+    int access;
+    TRY(bucket_read_access(shoal, &access));
+    TRY(cli_report_last(shoal_swarm_id(shoal, &swarm)));
+    const bool is_same_swarm = memcmp(swarm.bytes, params->archive->swarm.bytes, sizeof(swarm.bytes)) == 0;
+    json_t *holders = access == SHOAL_ACCESS_ADMIN ? saved_holders_load(params->catalog) : NULL;
+    const int rc = file_users_read(shoal, holders, is_same_swarm, out);
     json_decref(holders);
     return rc;
 }
 
-static int restore_selection(const struct partial_params *params, json_t *namesakes) {
-    struct restorer r = {.params = params,
-                         .only_repairs = params->only_repairs,
-                         .sender.archive = params->archive,
-                         .namesakes = namesakes};
+static int restore_selection(const struct partial_params *params, struct file_users *users) {
+    struct restorer r = {
+        .params = params, .only_repairs = params->only_repairs, .sender = {.archive = params->archive, .users = users}};
     struct tree_load trees = {.args = params->args,
                               .catalog = params->catalog,
                               .sender = &r.sender,
@@ -447,11 +429,17 @@ static int restore_selection(const struct partial_params *params, json_t *namesa
 }
 
 int partial_restore(const struct partial_params *params) {
-    json_t *namesakes = record_pack("{}");
-    int rc = find_namesakes(params, namesakes);
-    if (rc == CLI_DONE) {
-        rc = restore_selection(params, namesakes);
+    struct file_users users = {0};
+    struct shoal *shoal;
+    if (params->only_repairs) {
+        return restore_selection(params, NULL);
     }
-    json_decref(namesakes);
+    TRY(cli_connect(params->args, NULL, -1, &shoal));
+    int rc = read_users(params, shoal, &users);
+    shoal_close(shoal);
+    if (rc == CLI_DONE) {
+        rc = restore_selection(params, &users);
+    }
+    file_users_release(&users);
     return rc;
 }

@@ -73,14 +73,6 @@ static void compare_holders(json_t *source_holders, const json_t *target_holders
     }
 }
 
-int namesakes_find(struct shoal *shoal, json_t *source_holders, json_t *ids) {
-    json_t *target_holders = json_object();
-    const int rc = holders_read(shoal, target_holders);
-    compare_holders(source_holders, target_holders, ids);
-    json_decref(target_holders);
-    return rc;
-}
-
 /* ---- grantees --------------------------------------------------------------------------------------------------- */
 
 static bool is_name_character(char c) {
@@ -128,27 +120,90 @@ static bool is_grantee(const struct bucket_description *bucket, const char *id) 
            policy_may_grant(json_object_get(bucket->rules, "minio-mode"), id);
 }
 
-static bool bytes_have_word(struct s3_record_bytes field, const char *word) {
-    char *text = field.size > 0 ? strndup((const char *)field.bytes, field.size) : NULL;
-    CHECK(text || field.size == 0);
-    const bool is_found = has_word(text, word);
-    free(text);
-    return is_found;
+/* ---- files ------------------------------------------------------------------------------------------------------ */
+
+static void add_source_users(json_t *source_holders, const json_t *target_holders, json_t *ids) {
+    const char *name;
+    json_t *holder;
+    json_object_foreach(source_holders, name, holder) {
+        struct s3_key key;
+        if (decode_holder(holder, &key)) {
+            CHECK(json_object_set(ids, s3_key_id(&key), json_object_get(target_holders, name) ? json_true() : holder) ==
+                  0);
+        }
+        s3_key_release(&key);
+    }
 }
 
-bool namesakes_reach_file(json_t *ids, const struct shoal_system *system) {
-    struct s3_record_summary summary;
-    struct s3_record_details details;
+int file_users_read(struct shoal *shoal, json_t *source_holders, bool is_same_swarm, struct file_users *out) {
+    *out = (struct file_users){.ids = json_object(), .is_same_swarm = is_same_swarm, .lock = PTHREAD_MUTEX_INITIALIZER};
+    CHECK(json_object_set_new(out->ids, S3_SWARM_USER, json_true()) == 0);
+    if (json_object_size(source_holders) == 0) {
+        return CLI_DONE;
+    }
+    json_t *target_holders = json_object(), *namesakes = json_object(), *name;
     const char *id;
-    json_t *name;
-    const bool has_summary = s3_record_summary_decode(system->summary, system->summary_size, &summary) == 0;
-    const bool has_details = s3_record_details_decode(system->details, system->details_size, &details) == 0;
-    json_object_foreach(ids, id, name) {
-        if ((has_summary && bytes_have_word(summary.owner, id)) || (has_details && bytes_have_word(details.acl, id))) {
-            return true;
+    const int rc = holders_read(shoal, target_holders);
+    add_source_users(source_holders, target_holders, out->ids);
+    compare_holders(source_holders, target_holders, namesakes);
+    json_object_foreach(namesakes, id, name) {
+        CHECK(json_object_set_new(out->ids, id, json_false()) == 0);
+    }
+    json_decref(namesakes);
+    json_decref(target_holders);
+    return rc;
+}
+
+void file_users_release(struct file_users *users) {
+    json_decref(users->ids);
+}
+
+static int reserve_holder(struct shoal *shoal, const json_t *holder) {
+    struct s3_key key;
+    CHECK(decode_holder(holder, &key));
+    const int rc = cli_report_last(s3_key_reserve_name(shoal, key.name, json_string_value(holder)));
+    s3_key_release(&key);
+    return rc;
+}
+
+/* `text` is an owner, or an ACL (cli/gateways/s3/auth/acl.h). */
+static int admit_users(struct file_users *users, struct shoal *shoal, struct s3_record_bytes text, bool *keeps) {
+    for (size_t start = 0, end = 0; *keeps && start < text.size; start = ++end) {
+        const char *word = (const char *)text.bytes + start;
+        while (end < text.size && text.bytes[end] != ' ') {
+            end++;
+        }
+        if (!isalnum((unsigned char)word[0])) {
+            continue; /* a group, or no grant */
+        }
+        const char *permission = memchr(word, '=', end - start);
+        char id[S3_USER_MAX + 2];
+        (void)snprintf(id, sizeof(id), "%.*s", (int)(permission ? (size_t)(permission - word) : end - start), word);
+        const json_t *verdict = json_object_get(users->ids, id);
+        *keeps = verdict ? !json_is_false(verdict) : users->is_same_swarm;
+        if (json_is_string(verdict)) {
+            TRY(reserve_holder(shoal, verdict));
+            CHECK(json_object_set_new(users->ids, id, json_true()) == 0);
         }
     }
-    return false;
+    return CLI_DONE;
+}
+
+int file_users_admit(struct file_users *users, struct shoal *shoal, const struct shoal_system *system,
+                     bool *ret_keeps) {
+    struct s3_record_summary summary;
+    struct s3_record_details details;
+    int rc = CLI_DONE;
+    *ret_keeps = true;
+    pthread_mutex_lock(&users->lock);
+    if (s3_record_summary_decode(system->summary, system->summary_size, &summary) == 0) {
+        rc = admit_users(users, shoal, summary.owner, ret_keeps);
+    }
+    if (rc == CLI_DONE && s3_record_details_decode(system->details, system->details_size, &details) == 0) {
+        rc = admit_users(users, shoal, details.acl, ret_keeps);
+    }
+    pthread_mutex_unlock(&users->lock);
+    return rc;
 }
 
 /* ---- a copy ----------------------------------------------------------------------------------------------------- */
