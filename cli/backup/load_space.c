@@ -7,6 +7,7 @@
 #include "cli/backup/load.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/s3_config.h"
 
 #define BATCH_BYTES ((size_t)64 * 1024) /* of keys and values; with one more of each, a transaction still fits */
 #define QUOTA_LIFTED ((uint64_t)1 << 62)
@@ -178,16 +179,32 @@ static int compare_space(const struct load_params *params, struct space_rollback
     return cli_end_lookup(op, status);
 }
 
-/* Revisions rise by themselves within a swarm. Those of another swarm are exceeded only in a later era (I15). */
-static int raise_era(const struct load_params *params, const char *space) {
+static int find_origin(const struct load_params *params, const char *space, bool *ret_is_foreign) {
     struct digest swarm;
     uint32_t era = 0;
     TRY(era_read(params->shoal, &era, &swarm));
     const struct digest of_space = archive_id_of_space(&swarm, space);
-    if (digest_equal(&params->snapshot->swarm, &swarm) || digest_equal(&params->snapshot->swarm, &of_space)) {
-        return CLI_DONE;
+    *ret_is_foreign =
+        !digest_equal(&params->snapshot->swarm, &swarm) && !digest_equal(&params->snapshot->swarm, &of_space);
+    return CLI_DONE;
+}
+
+/* The rights of the restored S3 keys are meant for this swarm's buckets, which may have other dates. */
+static void drop_dates_of_grants(struct catalog *catalog) {
+    json_t *keys = record_pack("[]"), *key;
+    size_t i;
+    struct catalog_cursor *cursor =
+        catalog_scan(catalog, CATALOG_KIND("space") "\"" S3_CONFIG_SPACE "\",\"" S3_GRANTED_ROW);
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
+        CHECK(json_array_append_new(keys, json_string(entry->key)) == 0);
     }
-    return cli_finish(shoal_era(params->shoal, era_after(params->snapshot)));
+    catalog_cursor_free(cursor);
+    json_array_foreach(keys, i, key) {
+        char *copy = strdup(json_string_value(key));
+        CHECK(copy);
+        catalog_set(catalog, copy, record_text(record_pack("{so}", "value", record_hex("0", 1))));
+    }
+    json_decref(keys);
 }
 
 static int revoke_lease(struct shoal *shoal, const char *space, uint64_t lease) {
@@ -223,6 +240,11 @@ static int refuse_to_drop_history(struct shoal *shoal, const char *name) {
 }
 
 static int roll_back(const struct load_params *params, struct space_rollback *rollback, struct space_surplus *surplus) {
+    bool is_foreign;
+    TRY(find_origin(params, rollback->name, &is_foreign));
+    if (is_foreign) {
+        drop_dates_of_grants(params->catalog);
+    }
     TRY(compare_space(params, rollback, surplus));
     if (rollback->replaced + rollback->removed > 0 && !rollback->overwrite) {
         cli_error("space %s differs from the snapshot, which would replace %" PRIu64 " and remove %" PRIu64
@@ -237,7 +259,9 @@ static int roll_back(const struct load_params *params, struct space_rollback *ro
     if (rollback->dry_run) {
         return CLI_DONE;
     }
-    TRY(raise_era(params, rollback->name));
+    if (is_foreign) { /* Revisions rise by themselves within a swarm, but exceed another's only in a later era (I15). */
+        TRY(cli_finish(shoal_era(params->shoal, era_after(params->snapshot))));
+    }
     const int rc = replace_space(params, rollback->name, surplus);
     if (rc != CLI_DONE) {
         cli_error("space %s may be restored in part; run the command again with --overwrite before its clients start",

@@ -262,6 +262,26 @@ static int find_storage(struct bucket_command *c, const char *name, struct shoal
     return cli_end_lookup(op, rc);
 }
 
+/* Replaces the owner's ID with the name that S3 shows, in `space`. Only an admin can read the keys. */
+static void name_owner(const struct bucket_command *c, struct shoal_bucket_record *record,
+                       char space[S3_USER_MAX + 1]) {
+    char start[sizeof(S3_KEY_ROW) + SHOAL_OWNER_MAX];
+    const struct shoal_key *row;
+    if (record->created_ms == 0 || record->owner[0] == '\0') {
+        return;
+    }
+    (void)snprintf(start, sizeof(start), S3_KEY_ROW "%.*s", (int)strcspn(record->owner, "@"), record->owner);
+    struct shoal_op *op = shoal_kv_list(c->shoal, S3_CONFIG_SPACE, start, NULL);
+    while (record->owner != space && shoal_key_next(op, &row) == 0) {
+        struct s3_key key;
+        if (s3_key_decode(row->value, row->value_size, &key) && s3_key_names_user(&key, record->owner, space)) {
+            record->owner = space;
+        }
+        s3_key_release(&key);
+    }
+    shoal_op_free(op);
+}
+
 static int print_line(struct bucket_command *c, struct json_writer *list, const struct shoal_bucket *bucket) {
     if (c->json) {
         struct shoal_storage_policy policy;
@@ -281,13 +301,21 @@ static int print_line(struct bucket_command *c, struct json_writer *list, const 
 }
 
 static int bucket_ls(struct bucket_command *c) {
+    int access = SHOAL_ACCESS_READ; /* Only JSON has the owners. */
+    if (c->json) {
+        TRY(bucket_read_access(c->shoal, &access));
+    }
     struct shoal_op *op = shoal_bucket_list(c->shoal, NULL);
     const struct shoal_bucket *bucket;
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
     while ((rc = shoal_bucket_next(op, &bucket)) == 0) {
+        char owner[S3_USER_MAX + 1];
         struct shoal_bucket counted = *bucket;
         TRY(bucket_usage_complete(c->shoal, &counted));
+        if (access == SHOAL_ACCESS_ADMIN) {
+            name_owner(c, &counted.record, owner);
+        }
         TRY(print_line(c, &list, &counted));
     }
     if (rc == SHOAL_DONE && c->json) {
@@ -393,11 +421,14 @@ static int bucket_stat(struct bucket_command *c) {
     struct shoal_storage_policy policy;
     struct shoal_bucket bucket;
     struct bucket_details details = {0};
-    char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
+    char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX], owner[S3_USER_MAX + 1];
     TRY(find_bucket(c, NULL, &bucket));
     TRY(bucket_usage_complete(c->shoal, &bucket));
     TRY(find_storage(c, c->bucket, &policy));
     TRY(find_details(c, &details));
+    if (details.access == SHOAL_ACCESS_ADMIN) {
+        name_owner(c, &bucket.record, owner);
+    }
     if (c->json) {
         print_json(c, &bucket, &policy, &details);
         return 0;
@@ -575,17 +606,6 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket,
     return CLI_DONE;
 }
 
-/* A client that may not read the keys is left to the node, which decides whether it may create a bucket. */
-static int end_grants(const struct bucket_command *c, enum s3_sweep_occasion occasion) {
-    const int rc = s3_grant_sweep_run(c->shoal, c->bucket, occasion);
-    if (rc == 0 || rc == SHOAL_ERR_DENIED) {
-        return CLI_DONE;
-    }
-    cli_error("bucket %s: cannot end the rights of S3 keys on this name: %s; 'shoal bucket create' retries that",
-              c->bucket, err_text(rc));
-    return cli_exit_of(rc);
-}
-
 static int change_settings(struct bucket_command *c, bool creates) {
     struct shoal_bucket bucket;
     bool exists;
@@ -610,9 +630,8 @@ static int change_settings(struct bucket_command *c, bool creates) {
         return apply_settings(c, &bucket, false);
     }
     s3_rules_convert_old(c->shoal);
-    TRY(end_grants(c, S3_SWEEP_BEFORE_CREATION));
     TRY(apply_settings(c, &bucket, true));
-    (void)s3_unmark_arrived_buckets(c->shoal);
+    (void)s3_grant_sweep_run(c->shoal, c->bucket, S3_SWEEP_BEFORE_USE); /* Otherwise a gateway does it. */
     return CLI_DONE;
 }
 
@@ -638,6 +657,16 @@ static int abort_uploads(struct bucket_command *c) {
         }
     }
     return cli_report(op, rc);
+}
+
+/* A client that may not read the keys has deleted no record, and so no bucket on which a key has rights. */
+static int end_grants(const struct bucket_command *c) {
+    const int rc = s3_grant_sweep_run(c->shoal, c->bucket, S3_SWEEP_AFTER_DELETION);
+    if (rc == 0 || rc == SHOAL_ERR_DENIED) {
+        return CLI_DONE;
+    }
+    cli_error("bucket %s: cannot remove the rules of S3 keys on it: %s", c->bucket, err_text(rc));
+    return cli_exit_of(rc);
 }
 
 static int refuse_not_empty(struct bucket_command *c, const struct shoal_bucket *bucket, const char *why) {
@@ -676,7 +705,7 @@ static int bucket_rm(struct bucket_command *c) {
     if (bucket.record.created_ms != 0) {
         removal = bucket_remove_rules(c->shoal, c->bucket, bucket.record.created_ms);
     }
-    TRY(end_grants(c, S3_SWEEP_AFTER_DELETION));
+    TRY(end_grants(c));
     TRY(abort_uploads(c));
     TRY(send_settings(c, NULL));
     if (removal) {

@@ -16,6 +16,9 @@
  * row sorts before the keys, so a restore writes it first. */
 #define S3_FORMAT_ROW "format"
 #define S3_FORMAT "2"
+/* It is followed by a bucket, and has the date of the record that the rules of keys refer to, in decimal
+ * (cli/gateways/s3/auth/grant_sweep.h). */
+#define S3_GRANTED_ROW "granted/"
 #define S3_NOTIFY_ROW "notify/"
 #define S3_NOTIFY_ROW_FORMAT S3_NOTIFY_ROW "%s/%" PRIu64
 

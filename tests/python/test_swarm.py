@@ -47,13 +47,14 @@ class Buckets(Case):
         self.assertEqual(retention(keep=60), (False, 100, 60))
         self.assertRaises(shoal.InvalidError, c.set_bucket, self.name, versions=2, keep="automatic")
 
-    def test_a_removed_bucket_takes_the_rights_of_s3_keys_with_it(self):
+    def test_the_rights_of_s3_keys_do_not_reach_the_next_bucket(self):
         c, name = self.client, self.name
         c.create_bucket(name)
         command("key", "new", "leaver")
         command("key", "allow", "--owner", "leaver", name)
         command("key", "deny", "leaver", f"{name}/private/")
         c.remove_bucket(name)
+        command("bucket", "create", name)
         rights = json.loads(command("key", "show", "--json", "leaver"))["rights"]
         self.assertEqual([(rule["prefix"], rule["allow"]) for rule in rights], [("private/", []), ("", ["create"])])
 

@@ -2,10 +2,14 @@
 
 import concurrent.futures
 import json
+import os
+import pathlib
+import subprocess
+import sys
 
 import pytest
 
-from harness import Key, error_of, wait_for
+from harness import LIMIT_S, SHOAL, Key, error_of, wait_for
 from policies import ARN, policy
 
 DENIED = 403, "AccessDenied"
@@ -70,6 +74,10 @@ def test_a_new_key_does_not_own_the_buckets_of_its_name(swarm, gateway, alice, h
     swarm.shoal("key", "allow", "--owner", name, name)
     new.put_object_acl(Bucket=name, Key="k", ACL="authenticated-read")
     assert reads(gateway, key, name) and new.get_bucket_acl(Bucket=name)["Owner"]["ID"] == f"{name}@removed"
+    assert f" by {name}@removed\n" in swarm.shoal("bucket", "stat", name)
+    assert json.loads(swarm.shoal("bucket", "stat", "--json", own))["owner"] == name
+    owners = {b["name"]: b.get("owner") for b in json.loads(swarm.shoal("bucket", "ls", "--json"))}
+    assert (owners[name], owners[own]) == (f"{name}@removed", name)
     assert not reads(gateway, replaced(swarm, gateway, key), own)
 
 
@@ -199,30 +207,32 @@ def test_an_owner_creates_its_bucket_again_and_a_grant_may_precede_it(swarm, gat
     assert error_of(client.create_bucket, Bucket=name) == DENIED
 
 
-def delete_record(swarm, name):
-    """As shoal_bucket_delete does, and as a removal that dies midway: the keys keep their rules."""
-    row = f"key/reader-{name}"
-    record = swarm.shoal("kv", "get", CONFIG, row)
-    swarm.shoal("bucket", "rm", name)
-    swarm.shoal("kv", "put", CONFIG, row, record.rstrip("\n"))
+def in_library(swarm, call):
+    """The library changes only a bucket's record, and no key."""
+    top = pathlib.Path(__file__).resolve().parents[2]
+    library = pathlib.Path(SHOAL).with_name("libshoal.so.0")
+    variables = {"PYTHONPATH": str(top / "cli/python"), "SHOAL_LIBRARY": str(library), "SHOAL_DATA": str(swarm.data(1))}
+    source = f"import shoal; shoal.connect().{call}"
+    subprocess.run([sys.executable, "-c", source], env={**os.environ, **variables}, check=True, timeout=LIMIT_S)
 
 
-@pytest.mark.parametrize("creator", ["s3", "command", "put after a grant"])
-@pytest.mark.parametrize("end", ["deleted", "awaited and deleted", "emptied"])
-def test_rights_that_outlast_their_bucket_do_not_reach_the_next(swarm, gateway, other, bucket, alice, end, creator):
+@pytest.mark.skipif(bool(os.environ.get("SANITIZE")), reason="Python cannot load a library with a sanitizer")
+@pytest.mark.parametrize("creator", ["s3", "command", "library", "put", "put after a grant"])
+@pytest.mark.parametrize("origin", ["created", "awaited", "filled"])
+def test_rights_that_outlast_their_bucket_do_not_reach_the_next(swarm, gateway, other, bucket, alice, origin, creator):
     name = f"{bucket}-gone"
-    reader = swarm.new_key(f"reader-{name}")
-    if end == "deleted":
+    reader = swarm.new_key(f"reader-{name}", "--create-buckets")
+    gateway.client(reader).create_bucket(Bucket=f"{name}-loot")
+    if origin == "created":
         swarm.shoal("bucket", "create", name)
-    elif end == "emptied":
+    elif origin == "filled":
         swarm.shoal("put", "-", f"{name}/first")
     swarm.shoal("key", "allow", "--read", reader.name, name)
-    if end == "awaited and deleted":
+    if origin == "awaited":
         other.create_bucket(Bucket=name)
-    if end == "emptied":
+    elif origin == "filled":
         swarm.shoal("rm", "--now", f"{name}/first")
-    else:
-        delete_record(swarm, name)
+    in_library(swarm, f"remove_bucket('{name}')")
     assert shown(swarm, reader.name)["rights"]
     wait_for("the bucket is gone", lambda: gateway.raw("HEAD", f"/{name}").status == 404)
 
@@ -230,11 +240,28 @@ def test_rights_that_outlast_their_bucket_do_not_reach_the_next(swarm, gateway, 
         gateway.client(alice).create_bucket(Bucket=name)
     elif creator == "command":
         swarm.shoal("bucket", "create", name)
-    else:
+    elif creator == "library":
+        in_library(swarm, f"create_bucket('{name}')")
+    elif creator == "put after a grant":
         swarm.shoal("key", "allow", "--read", alice.name, name)
     swarm.shoal("put", "-", f"{name}/k")
-    assert shown(swarm, reader.name)["rights"] == [] and not reads(gateway, reader, name)
-    assert reads(gateway, alice, name) == (creator != "command")
+    client = gateway.client(reader)
+    assert [b["Name"] for b in client.list_buckets()["Buckets"]] == [f"{name}-loot"]
+    if origin == "created":  # The first request that meets the new bucket may have it as its source.
+        assert error_of(client.copy_object, Bucket=f"{name}-loot", Key="k", CopySource=f"{name}/k") == DENIED
+    assert not reads(gateway, reader, name) and shown(swarm, reader.name)["rights"] == []
+    assert reads(gateway, alice, name) == (creator in ("s3", "put after a grant"))
+
+
+def test_a_bucket_with_grants_outlasts_its_last_file(swarm, gateway, other, bucket):
+    name = f"{bucket}-spool"
+    reader = swarm.new_key(f"reader-{name}")
+    swarm.shoal("put", "-", f"{name}/first")
+    swarm.shoal("key", "allow", "--read", reader.name, name)
+    swarm.shoal("rm", "--now", f"{name}/first")
+    assert error_of(other.create_bucket, Bucket=name) == (409, "BucketAlreadyExists")
+    swarm.shoal("put", "-", f"{name}/k")
+    assert reads(gateway, reader, name)
 
 
 @pytest.mark.parametrize("creator", ["s3", "command", "put"])
@@ -250,7 +277,7 @@ def test_grants_wait_for_their_bucket(swarm, gateway, other, bucket, creator):
         swarm.shoal("bucket", "create", name)
     swarm.shoal("put", "-", f"{name}/k")
     assert all(reads(gateway, reader, name) for reader in readers)
-    wait_for("the mark is removed", lambda: f"awaited/{name}" not in swarm.shoal("kv", "ls", CONFIG))
+    assert int(swarm.shoal("kv", "get", CONFIG, f"granted/{name}")) > 0
 
 
 # ---- public ACLs ----

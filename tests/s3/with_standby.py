@@ -574,6 +574,58 @@ def test_only_the_same_key_gets_the_rights_of_an_earlier_copy(sites: Sites) -> N
     assert copy_with_settings(sites, "sync").returncode == 0
 
 
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+@pytest.mark.parametrize("case", ["namesake", "later key", "no admin", "same key", "same key later"])
+def test_a_restored_file_gives_its_rights_only_to_the_same_key(sites: Sites, layout: str, case: str) -> None:
+    for swarm in sites.first, sites.second:
+        swarm.shoal("bucket", "create", "docs", f"layout={layout}")
+    sites.first.shoal("key", "allow", "--owner", "main", "docs")
+    guest = sites.first.new_key("guest")
+    sites.s3.put_object(Bucket="docs", Key="file", Body=b"text", GrantRead="id=guest", ContentType="text/x-kept")
+    sites.first.shoal("backup", "backup")
+    sites.log_in("writer", "write")
+    reader = sites.second.new_key("reader")
+    sites.second.shoal("key", "allow", "--read", "reader", "docs")
+
+    def add_key():
+        if case.startswith("same key"):
+            sites.second.shoal("key", "import", "--name", "guest", guest.access_key, stdin=guest.secret_key.encode())
+            return guest
+        return sites.second.new_key("guest")
+
+    key = None if "later" in case else add_key()
+    swarm = ["-s", "writer"] if case == "no admin" else ["-d", sites.second.data(1)]
+    result = subprocess.run([SHOAL, "restore", *swarm, "backup", "docs/file"], capture_output=True, check=True)
+    assert (b"without their S3 owner" in result.stderr) == (case in ("namesake", "no admin")), result
+    status = sites.far.raw("GET", "/docs/file", key=key or add_key()).status
+    assert status == (200 if case.startswith("same key") else 403)
+    restored = sites.far.client(reader).get_object(Bucket="docs", Key="file")
+    assert (restored["Body"].read(), restored["ContentType"]) == (b"text", "text/x-kept")
+
+
+def test_a_writer_restores_an_acl_in_its_own_swarm(sites: Sites) -> None:
+    sites.seed()
+    sites.far.client().create_bucket(Bucket="docs")
+    guest = sites.second.new_key("guest")
+    sites.far.client().put_object(Bucket="docs", Key="file", GrantRead="id=guest")
+    sites.second.shoal("backup", "backup")
+    sites.second.shoal("rm", "--now", "docs/file")
+    sites.log_in("writer", "write")
+    subprocess.run([SHOAL, "restore", "-s", "writer", "backup", "docs/file"], check=True, timeout=LIMIT_S)
+    assert sites.far.raw("GET", "/docs/file", key=guest).status == 200
+
+
+def test_restored_keys_keep_their_rights_on_the_copy_of_a_bucket(sites: Sites) -> None:
+    sites.s3.create_bucket(Bucket="docs")
+    guest = sites.first.new_key("guest")
+    sites.first.shoal("key", "allow", "--read", "guest", "docs")
+    sites.first.shoal("backup", "--space", "s3-system/config", "keys")
+    sites.second.shoal("put", "-", "docs/file")
+    sites.far.stop()
+    sites.second.shoal("restore", "--overwrite", "--space", "s3-system/config", "keys")
+    assert sites.second.start_gateway().raw("GET", "/docs/file", key=guest).status == 200
+
+
 def test_a_status_causes_no_denial(sites: Sites) -> None:
     sites.log_in("reader", "read")
     sites.second.shoal("kv", "put", "s3-system/config", "review/lost", "")

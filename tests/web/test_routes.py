@@ -570,9 +570,10 @@ class S3Keys(Case):
         self.expect(200, web.nobody.open(shared))
 
         statement = {"Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::ruled/*"}
+        created_ms = shoal("kv", "get", "s3-system/config", "granted/ruled")
         for effect, status in (("Deny", 403), ("Allow", 200)):
             policy = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": effect, **statement}]})
-            shoal("kv", "put", "s3-system/config", "bucket/ruled/0/policy", policy)
+            shoal("kv", "put", "s3-system/config", f"bucket/ruled/{created_ms}/policy", policy)
             response = self.expect(status, web.nobody.open(shared), effect)
             self.assertEqual(b"use an S3 client" in response.body, effect == "Deny")
             self.expect(403, user.send("GET /api/content", {"name": "ruled/top"}))
@@ -599,17 +600,26 @@ class S3Keys(Case):
         self.expect(403, guest.send("GET /api/files", {"prefix": "estate/"}))
 
     def test_only_a_grant_that_awaits_its_bucket_reaches_a_new_one(self) -> None:
-        shoal("put", __file__, "vacated/file")
+        shoal("bucket", "create", "vacated")
         former = s3_login("former", bucket="vacated")
-        shoal("rm", "--now", "vacated/file")
+        config = "s3-system/config"
+        rows = {row: shoal("kv", "get", config, row).strip() for row in ("granted/vacated", "key/former")}
+        shoal("bucket", "rm", "vacated")
+        for row, value in rows.items():  # The library leaves them.
+            shoal("kv", "put", config, row, value)
         early = s3_login("early", bucket="awaited")
         admin.ok("PATCH /api/s3-keys", name="early", rights={"awaited-too": "read"})
         tenant = s3_login("next-tenant", create_buckets=True)
         for name in "vacated", "awaited", "awaited-too":
             tenant.ok("POST /api/buckets", name=name)
         self.expect(403, former.send("GET /api/files", {"prefix": "vacated/"}))
+        self.assertEqual(former.ok("GET /api/buckets")["buckets"], [])
         early.ok("GET /api/files", prefix="awaited/")
         early.ok("GET /api/files", prefix="awaited-too/")
+
+        admin.ok("DELETE /api/s3-keys", name="next-tenant")
+        admin.ok("POST /api/s3-keys", name="next-tenant")
+        self.assertEqual(admin.ok("GET /api/buckets", name="vacated")["buckets"][0]["owner"], "next-tenant@removed")
 
     def test_a_rotation_ends_sessions_and_share_links(self) -> None:
         admin.ok("POST /api/buckets", name="rotated")

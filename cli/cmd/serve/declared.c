@@ -173,10 +173,8 @@ static int mark_missing_buckets(struct shoal *shoal, const struct s3_key_grants 
         if (strcmp(grant->bucket, S3_ALL_BUCKETS) != 0) {
             TRY(find_if_new(shoal, grant->bucket, &grant->renews));
         }
-        if (grant->renews) {
-            TRY(report_unless_full("end the rights on a deleted bucket",
-                                   s3_grant_sweep_run(shoal, grant->bucket, S3_SWEEP_BEFORE_GRANT)));
-        }
+        TRY(report_unless_full("end the rights on a deleted bucket",
+                               s3_grant_sweep_run(shoal, grant->bucket, S3_SWEEP_BEFORE_USE)));
     }
     return CLI_DONE;
 }
@@ -276,8 +274,6 @@ static int declare_listed_bucket(struct shoal *shoal, const struct serve_declare
                                  const char *owner) {
     bool is_new;
     enum row_state mark;
-    TRY(report_unless_full("end the rights on a deleted bucket",
-                           s3_grant_sweep_run(shoal, bucket->name, S3_SWEEP_BEFORE_CREATION)));
     if (bucket->words[0] == '\0') {
         return declare_bucket(shoal, bucket->name, owner);
     }
@@ -361,7 +357,7 @@ static int declare_all(struct shoal *shoal, const struct serve_declared *d, json
     json_object_foreach(granted_buckets, name, value) {
         TRY(declare_bucket(shoal, name, owner.id));
     }
-    (void)s3_unmark_arrived_buckets(shoal);
+    (void)s3_date_grants(shoal);
     return end_others(shoal, d);
 }
 

@@ -15,14 +15,15 @@
 #include "node/system/poller.h"
 
 #define ROUND_MS 5000
-#define ROUNDS_BEFORE_ADOPTION 3 /* The members that start at the same time record their declarations meanwhile. */
+#define ROUNDS_BEFORE_ADOPTION 3  /* The members that start at the same time record their declarations meanwhile. */
+#define ROUNDS_BETWEEN_DATINGS 11 /* The search for an awaited bucket queries all arcs. */
 
 struct s3_upkeep {
     struct shoal *shoal;
     struct sys_waker stop;
     pthread_t thread;
     uint64_t settled_epoch; /* of the member table; 0: work remains */
-    unsigned early_rounds;
+    unsigned early_rounds, rounds_until_dating;
     bool has_adopted;
 };
 
@@ -60,6 +61,14 @@ static void adopt(struct s3_upkeep *u) {
     }
 }
 
+static void date_grants(struct s3_upkeep *u) {
+    if (u->rounds_until_dating > 0) {
+        u->rounds_until_dating--;
+    } else if (s3_date_grants(u->shoal) == 0) {
+        u->rounds_until_dating = ROUNDS_BETWEEN_DATINGS;
+    }
+}
+
 /* The gateway itself reports an unavailable swarm, so a failed round is only repeated. */
 static void *run_rounds(void *ctx) {
     struct s3_upkeep *u = ctx;
@@ -67,8 +76,8 @@ static void *run_rounds(void *ctx) {
     do {
         if (settle(u) == 0) {
             adopt(u);
+            date_grants(u);
         }
-        (void)s3_unmark_arrived_buckets(u->shoal);
     } while (poll(&stop, 1, ROUND_MS) <= 0);
     return NULL;
 }

@@ -41,7 +41,7 @@ static const char *bucket_name(struct web_request *r) {
 struct web_bucket_list {
     struct shoal_bucket buckets[WEB_PAGE_MAX];
     size_t count;
-    bool more, has_expiry;
+    bool more, has_expiry, has_owners;
 };
 
 static void print_next_bucket(struct web_request *r);
@@ -96,6 +96,33 @@ static struct shoal_bucket copy_bucket(struct web_request *r, const struct shoal
     return copy;
 }
 
+/* The owners get the names that S3 shows. */
+static void name_owners(struct web_request *r, const struct s3_key *key) {
+    struct web_bucket_list *list = r->state;
+    char name[S3_USER_MAX + 1];
+    for (size_t i = 0; key->id[0] != '\0' && i < list->count; i++) {
+        if (s3_key_names_user(key, list->buckets[i].record.owner, name)) {
+            list->buckets[i].record.owner = http_arena_printf(&r->arena, "%s", name);
+        }
+    }
+}
+
+/* Without the keys, the list still has the owners' IDs. */
+static void keys_arrived(struct web_request *r) {
+    const struct shoal_key *row;
+    int rc;
+    while ((rc = shoal_key_next(r->op, &row)) == 0) {
+        struct s3_key key;
+        if (s3_key_decode(row->value, row->value_size, &key)) {
+            name_owners(r, &key);
+        }
+        s3_key_release(&key);
+    }
+    if (rc != SHOAL_PENDING) {
+        print_next_bucket(r);
+    }
+}
+
 static void buckets_arrived(struct web_request *r) {
     struct web_bucket_list *list = r->state;
     const struct shoal_bucket *bucket;
@@ -104,10 +131,16 @@ static void buckets_arrived(struct web_request *r) {
         list->buckets[list->count] = copy_bucket(r, bucket);
         if (web_s3_may_see(r, &list->buckets[list->count])) {
             list->count++;
+            list->has_owners |= bucket->record.created_ms != 0 && bucket->record.owner[0] != '\0';
         }
     }
-    if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
-        list->more = rc == 0;
+    if (rc != SHOAL_ERR_NOT_FOUND && !web_has_result(r, rc)) {
+        return;
+    }
+    list->more = rc == 0;
+    if (list->has_owners) {
+        web_follow(r, shoal_kv_list(r->service->shoal, S3_CONFIG_SPACE, S3_KEY_ROW, NULL), keys_arrived);
+    } else {
         print_next_bucket(r);
     }
 }
@@ -126,22 +159,11 @@ void web_route_buckets(struct web_request *r) {
 
 /* ---- changes ---------------------------------------------------------------------------------------------------- */
 
-static void old_grants_swept(struct web_request *r) {
-    struct s3_grant_sweep *grants = r->state;
-    const int rc = s3_grant_sweep_step(grants, r->op);
-    if (rc == 0) {
-        web_follow(r, grants->next, old_grants_swept);
-    } else if (rc == SHOAL_ERR_DENIED || web_has_result(r, rc)) { /* The node decides on a denied client's creation. */
-        const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = web_s3_owner(r));
-        web_finish(r, shoal_bucket_create(r->shoal, grants->bucket, options));
-    }
-}
-
 void web_route_create_bucket(struct web_request *r) {
     const char *name = bucket_name(r);
-    struct s3_grant_sweep *grants = web_new_state(r, sizeof(*grants));
     if (!r->over) {
-        web_follow(r, s3_grant_sweep_start(grants, r->shoal, name, S3_SWEEP_BEFORE_CREATION), old_grants_swept);
+        web_finish(r,
+                   shoal_bucket_create(r->shoal, name, SHOAL_OPTIONS(shoal_bucket_options, .owner = web_s3_owner(r))));
     }
 }
 

@@ -1,10 +1,11 @@
 /* Users who log in with an S3 key. The nodes do not know their rights, so the dashboard enforces them here.
  *
- *   web_s3_become -> key_arrived -> the caller's next step
+ *   web_s3_become -> dates_arrived -> key_arrived -> the caller's next step
  *   web_s3_authorize -> for each name: check_next_name -> bucket_arrived -> settings_arrived -> [sse_arrived]
  *                    -> names_checked -> [versions_arrived] -> [object_arrived] -> the caller's next step */
 #include "cli/gateways/web/s3_user.h"
 
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/auth/policy.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/web/parameters.h"
@@ -61,7 +62,14 @@ static const struct web_s3_rule {
     {"POST", "/api/move", {{"from", READ_WRITE}, {"to", S3_RIGHT_WRITE}}, EFFECT_MOVES},
 };
 
+struct web_granted_date { /* from S3_GRANTED_ROW */
+    const struct web_granted_date *next;
+    const char *bucket;
+    uint64_t granted_ms;
+};
+
 struct web_s3_user {
+    const struct web_granted_date *dates;
     struct s3_key key; /* in the arena, and without its secrets */
     struct shoal_client client;
     web_step *next;
@@ -134,15 +142,48 @@ static void key_arrived(struct web_request *r) {
     }
 }
 
-void web_s3_become(struct web_request *r, web_step *next) {
+/* A sweep changes the keys before the date, so a key that is read later has no older rights than that date. */
+static void dates_arrived(struct web_request *r) {
     const char *name = r->subject + strlen(SUBJECT_PREFIX);
-    const char *row = http_arena_printf(&r->arena, S3_KEY_ROW "%.*s", (int)strcspn(name, ":"), name);
+    const struct shoal_key *row;
+    int rc;
+    while ((rc = shoal_key_next(r->op, &row)) == 0) {
+        struct web_granted_date *date = http_arena_alloc(&r->arena, sizeof(*date));
+        *date =
+            (struct web_granted_date){.next = r->s3->dates,
+                                      .bucket = http_arena_printf(&r->arena, "%s", row->key + strlen(S3_GRANTED_ROW)),
+                                      .granted_ms = s3_granted_date(row)};
+        r->s3->dates = date;
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
+        const char *key_row = http_arena_printf(&r->arena, S3_KEY_ROW "%.*s", (int)strcspn(name, ":"), name);
+        web_follow(r, shoal_kv_get(r->service->shoal, S3_CONFIG_SPACE, key_row, NULL), key_arrived);
+    }
+}
+
+void web_s3_become(struct web_request *r, web_step *next) {
     r->s3 = http_arena_alloc(&r->arena, sizeof(*r->s3));
     r->s3->next = next;
-    web_follow(r, shoal_kv_get(r->service->shoal, S3_CONFIG_SPACE, row, NULL), key_arrived);
+    web_follow(r, shoal_kv_list(r->service->shoal, S3_CONFIG_SPACE, S3_GRANTED_ROW, NULL), dates_arrived);
 }
 
 /* ---- rights ----------------------------------------------------------------------------------------------------- */
+
+/* Changes only the request's copy of the key. */
+static void drop_ended_rights(struct web_s3_user *u, const struct shoal_bucket *bucket) {
+    const struct web_granted_date *date = u->dates;
+    while (date && strcmp(date->bucket, bucket->name) != 0) {
+        date = date->next;
+    }
+    if (!date || !s3_grants_have_ended(date->granted_ms, bucket->record.created_ms)) {
+        return;
+    }
+    for (size_t i = 0; i < u->key.rule_count; i++) {
+        if (strcmp(u->key.rules[i].bucket, bucket->name) == 0) {
+            u->key.rules[i].allowed = 0;
+        }
+    }
+}
 
 static bool has_rights(const struct s3_key *key, const char *bucket, bool owns, const char *name, unsigned rights) {
     if (rights == S3_RIGHT_ANY && !owns && !s3_key_reaches(key, bucket)) {
@@ -197,7 +238,7 @@ bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry
 }
 
 bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket) {
-    const struct web_s3_user *u = r->s3;
+    struct web_s3_user *u = r->s3;
     if (!u) {
         return true;
     }
@@ -205,6 +246,7 @@ bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket) {
         return false;
     }
 
+    drop_ended_rights(u, bucket);
     if (!has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_READ)) {
         bucket->files = bucket->bytes = bucket->retained = 0;
     }
@@ -325,6 +367,9 @@ static void bucket_arrived(struct web_request *r) {
         return;
     }
 
+    if (rc == 0) {
+        drop_ended_rights(u, bucket);
+    }
     u->owns = rc == 0 && is_owner(u, bucket);
     u->has_versioning = rc == 0 && bucket->record.versioning != SHOAL_VERSIONING_OFF;
     if (!has_rights(&u->key, u->bucket, u->owns, u->name, u->rule->names[u->checked].rights)) {

@@ -1,29 +1,23 @@
 """Buckets, and the keys of encrypted ones."""
 
 import ctypes
-import json
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Literal
+from typing import Literal
 
 from . import _abi, _convert
 from ._handle import Handle
 from ._library import error_of, library
 from .errors import DeniedError, ExistsError, InvalidError, NotFoundError, PreconditionError, ShoalError
 from .file_info import copy_info
-from .keys import Space
 
 _LAYOUTS = {"flat": _abi.LAYOUT_FLAT, "fs": _abi.LAYOUT_FS}
 _SSE_MODES = {"off": _abi.SSE_OFF, "default": _abi.SSE_DEFAULT, "required": _abi.SSE_REQUIRED}
 _UINT32_MAX = 2**32 - 1
 _HOUR_MS = 3_600_000
 _AUTOMATIC = (1, _HOUR_MS)  # the stored `versions` and `keep_ms`
-_S3_CONFIG = "s3-system/config"
-_S3_OWNER_RIGHT = 4
-_S3_RULES_MAX = 200
-_ATTEMPTS_MAX = 20
 
 
 @dataclass(frozen=True)
@@ -129,29 +123,6 @@ def forget_bucket_key(bucket: str) -> None:
     _call("shoal_bucket_key_forget", _convert.text(bucket))
 
 
-def _rules_without(rules: list[dict[str, Any]], bucket: str) -> list[dict[str, Any]]:
-    """As s3_key_leave_bucket in cli/gateways/s3/auth/access_key.c."""
-    was_owner = any(rule["bucket"] == bucket and rule["allowed"] & _S3_OWNER_RIGHT for rule in rules)
-    kept = [{**rule, "allowed": 0} if rule["bucket"] == bucket else rule for rule in rules]
-    kept = [rule for rule in kept if rule["allowed"] or rule["denied"]]
-    creation = {"bucket": "", "prefix": bucket, "allowed": _S3_OWNER_RIGHT, "denied": 0}
-    if was_owner and creation not in kept and len(kept) < _S3_RULES_MAX:
-        kept.append(creation)
-    return kept
-
-
-def _strip_s3_keys(config: Space, bucket: str) -> None:
-    for entry in list(config.list("key/")):
-        try:
-            key = json.loads(entry.value)
-            rules = _rules_without(key["rules"], bucket)
-        except (ValueError, KeyError, TypeError):
-            continue  # The gateways ignore a corrupt key.
-        if rules != key["rules"]:
-            record = json.dumps({**key, "rules": rules}, separators=(",", ":"), ensure_ascii=False)
-            config.put(entry.key, record, if_revision=entry.revision)
-
-
 class Buckets:
     """A bucket exists from its first file on. It needs create_bucket() only for a layout, encryption or S3."""
 
@@ -227,23 +198,13 @@ class Buckets:
         options = _convert.options(_abi.BucketOptions, sse=_SSE_MODES[sse], adopt=not self.bucket(name).created)
         self._handle.request("shoal_bucket_update", _bucket_name(name), options).finish()
 
-    def _end_s3_grants(self, name: str) -> None:
-        config = Space(self._handle, _S3_CONFIG)
-        with suppress(NotFoundError):
-            for _ in range(_ATTEMPTS_MAX - 1):
-                with suppress(PreconditionError):
-                    return _strip_s3_keys(config, name)
-            _strip_s3_keys(config, name)
-
     def remove_bucket(self, name: str) -> None:
-        """Removes a bucket that has neither files nor old versions, with its settings, its unfinished uploads and the
-        rights of S3 keys on it."""
+        """Removes a bucket that has neither files nor old versions, with its settings and its unfinished uploads."""
         bucket = self.bucket(name)
         if bucket.files or bucket.old_versions:
             raise PreconditionError(f"bucket {name} has files or old versions; remove them with purge=True")
         if bucket.created:
             self._handle.request("shoal_bucket_delete", _bucket_name(name), None).finish()
-        self._end_s3_grants(name)
         op = self._handle.stream(
             "shoal_list", _bucket_name(name) + b"/", _convert.options(_abi.ListOptions, uploads=True)
         )

@@ -12,20 +12,23 @@
 
 struct access_state {
     const char *access_key;
-    const struct s3_key *caller; /* holds a reference */
     s3_step *next;
     s3_step *after_recheck;
     uint64_t bucket_created_ms;
 };
 
-static void drop_caller(void *ctx) {
-    s3_key_unref(((struct access_state *)ctx)->caller);
+/* The request keeps each key that has been its caller, because its state may point into them. */
+struct held_key {
+    const struct s3_key *key;
+};
+
+static void drop_key(void *ctx) {
+    s3_key_unref(((struct held_key *)ctx)->key);
 }
 
 static struct access_state *state_of(struct s3_request *r) {
     if (!r->access) {
         r->access = s3_alloc(r, sizeof(struct access_state));
-        s3_defer(r, drop_caller, r->access);
     }
     return r->access;
 }
@@ -33,20 +36,20 @@ static struct access_state *state_of(struct s3_request *r) {
 /* ---- keys ------------------------------------------------------------------------------------------------------- */
 
 static bool take_key(struct s3_request *r) {
-    struct access_state *a = r->access;
-    const struct s3_key *key = s3_config_key(r->config, a->access_key);
+    const struct s3_key *key = s3_config_key(r->config, state_of(r)->access_key);
     if (!key) {
         return false;
     }
-    if (key == a->caller) {
+    if (key == r->caller) {
         return true;
     }
     if (r->token && !s3_token_is_from(r->token, key)) {
         return false;
     }
+    struct held_key *held = s3_alloc(r, sizeof(*held));
     s3_key_ref(key);
-    s3_key_unref(a->caller);
-    r->caller = a->caller = key;
+    s3_defer(r, drop_key, held);
+    r->caller = held->key = key;
     return true;
 }
 
@@ -62,11 +65,17 @@ static void refuse_key(struct s3_request *r) {
     }
 }
 
-static void keys_refreshed(struct s3_request *r) {
+bool s3_renew_caller(struct s3_request *r) {
     if (take_key(r)) {
+        return true;
+    }
+    refuse_key(r);
+    return false;
+}
+
+static void keys_refreshed(struct s3_request *r) {
+    if (s3_renew_caller(r)) {
         state_of(r)->next(r);
-    } else {
-        refuse_key(r);
     }
 }
 
@@ -150,9 +159,10 @@ static void decide(struct s3_request *r) {
 }
 
 static void rights_refreshed(struct s3_request *r) {
-    if (!take_key(r)) {
-        refuse_key(r);
-    } else if (r->settings) {
+    if (!s3_renew_caller(r)) {
+        return;
+    }
+    if (r->settings) {
         s3_load_bucket(r, r->bucket, &r->settings, decide);
     } else {
         decide(r);

@@ -12,6 +12,8 @@
  * been verified yet. If `token` belongs to the access key, it sets r->token, and the caller is the token's issuer.
  * Any other token is ignored, because clients send one that their environment holds for another service. */
 void s3_load_key(struct s3_request *r, const char *access_key, const char *token, s3_step *next);
+/* Replaces r->caller with its present state in the cache. Returns false after responding, if it was removed. */
+bool s3_renew_caller(struct s3_request *r);
 /* The secret key with which the request must be signed. */
 const char *s3_signing_secret(struct s3_request *r);
 

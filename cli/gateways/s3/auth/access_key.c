@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <jansson.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +11,18 @@
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
 #include "node/base/job_copy.h"
+
+bool s3_key_names_user(const struct s3_key *key, const char *id, char out[S3_USER_MAX + 1]) {
+    if (strcmp(s3_key_id(key), id) == 0) {
+        memcpy(out, key->name, sizeof(key->name));
+        return true;
+    }
+    if (strcmp(key->name, id) != 0) {
+        return false;
+    }
+    (void)snprintf(out, S3_USER_MAX + 1, "%.*s" S3_REMOVED_SUFFIX, (int)(S3_USER_MAX - strlen(S3_REMOVED_SUFFIX)), id);
+    return true;
+}
 
 bool s3_user_is_valid(const char *name) {
     size_t size = 0;

@@ -29,6 +29,7 @@
 #define S3_SECRET_KEY_MIN 8
 #define S3_SECRET_KEY_MAX 128
 #define S3_KEY_RULES_MAX 200
+#define S3_REMOVED_SUFFIX "@removed"
 #define S3_ALL_BUCKETS "*"
 #define S3_NEW_BUCKET "" /* A rule on this lets the key create the bucket that its prefix names, and nothing else. */
 
@@ -54,6 +55,10 @@ static inline const char *s3_key_id(const struct s3_key *key) {
     return key->id[0] != '\0' ? key->id : key->name;
 }
 
+/* Returns false unless the key has this ID, or has it as its name. Otherwise writes the name under which users see the
+ * ID: that of the key, or NAME@removed for an earlier key. */
+bool s3_key_names_user(const struct s3_key *key, const char *id, char out[S3_USER_MAX + 1]);
+
 /* Letters, digits, '.', '_', '@' and '-', beginning with a letter or a digit. */
 bool s3_user_is_valid(const char *name);
 /* Printable ASCII without spaces and commas, which separate the parts of an Authorization header. */
@@ -75,7 +80,7 @@ void s3_key_set_rule(struct s3_key *key, const char *bucket, const char *prefix,
 /* Allows those of the rights on which no rule decides, and leaves all other rules. Returns whether there are any. */
 bool s3_key_fill_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights);
 /* Removes the rights that rules give on this deleted bucket. A former owner may still create it again, and denials
- * stay. Returns whether the key has changed. cli/python/shoal/buckets.py does the same. */
+ * stay. Returns whether the key has changed. */
 bool s3_key_leave_bucket(struct s3_key *key, const char *bucket);
 bool s3_key_may_create_again(const struct s3_key *key, const char *bucket);
 /* The most specific rule that covers `name` and mentions the right decides. `key` is NULL for an anonymous client.

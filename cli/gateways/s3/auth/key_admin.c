@@ -202,9 +202,9 @@ static struct shoal_op *store(struct shoal *shoal, const struct s3_key *key, con
     struct shoal_step steps[STORE_STEPS_MAX] = {
         {.kind = SHOAL_IF_REVISION, .key = http_arena_printf(&arena, S3_KEY_ROW "%s", key->name), .number = revision}};
     size_t count = 1;
-    if (change->imports) {
+    if (change->guard_row) {
         steps[count++] =
-            (struct shoal_step){.kind = SHOAL_IF_REVISION, .key = S3_KEY_IMPORT_ROW, .number = change->import_revision};
+            (struct shoal_step){.kind = SHOAL_IF_REVISION, .key = change->guard_row, .number = change->guard_revision};
     }
     if (change->imports || change->rotates) {
         steps[count++] = put_step(&arena, S3_KEY_IMPORT_ROW, "", key->name);

@@ -44,8 +44,9 @@ struct s3_key_change {
     const char *bucket, *prefix;
     bool renews;  /* for key_import.c: the bucket is missing, so this grant applies even if the others do not */
     bool rotates; /* only the secret changes */
-    bool imports; /* for key_import.c: the change also requires that S3_KEY_IMPORT_ROW has this revision */
-    uint64_t import_revision;
+    bool imports; /* for key_import.c */
+    const char *guard_row; /* NULL, or a row that must have this revision */
+    uint64_t guard_revision;
     const char *grants;  /* for the audit event of an import that replaces the rules; or NULL */
     const char *summary; /* the whole audit event, if the caller has changed the key itself; or NULL */
     /* Empty, or the mark of the secret that the change replaces, so that 'shoal serve' never stores that again. */

@@ -220,7 +220,8 @@ static int store_key(struct shoal *shoal, const struct s3_key_import *import, st
                                    .bucket = S3_ALL_BUCKETS,
                                    .prefix = "",
                                    .imports = true,
-                                   .import_revision = found->import_revision,
+                                   .guard_row = S3_KEY_IMPORT_ROW,
+                                   .guard_revision = found->import_revision,
                                    .grants = grants ? import->grants->text : NULL};
     if (is_new) {
         key->created_ms = sys_wall_ms();

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/gateways/http/encoding.h"
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/auth/grantees.h"
 #include "cli/gateways/s3/auth/key_admin.h"
 #include "cli/gateways/s3/buckets/bucket.h"
@@ -225,6 +226,7 @@ static int convert(struct config_survey *s) {
     }
     TRY(reserve_absent_users(s));
     TRY(end_stale_grants(s));
+    TRY(s3_date_grants(s->shoal));
     TRY(find_row(s->shoal, S3_REVIEW_LOST_ROW, &has_lost_rows));
     if (!has_lost_rows) {
         TRY(keep_public_acls(s));

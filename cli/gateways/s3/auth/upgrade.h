@@ -1,7 +1,7 @@
 /* Converts the S3 configuration of release 0.9.0 and earlier, which lacks S3_FORMAT_ROW:
  *
  *   - Each bucket gets S3_PUBLIC_ACLS_SETTING, so that its published files stay public.
- *   - Rights on buckets that do not exist are taken from the keys.
+ *   - Rights on buckets that do not exist are taken from the keys, and the others get their S3_GRANTED_ROW.
  *   - Each name of a key, an owner or a grantee gets its S3_KEY_HOLDER_ROW.
  *
  * That release ignores the new rows. All functions block, return a status of libshoal, and may run in several processes

@@ -51,7 +51,9 @@ struct bucket_listing {
 };
 
 static bool is_shown(const struct s3_request *r, const struct shoal_bucket *bucket) {
-    if (may_use(r->caller, bucket->name, bucket->record.owner)) {
+    const bool is_owner = strcmp(s3_key_id(r->caller), bucket->record.owner) == 0;
+    const bool has_rules = s3_config_grants_state(r->config, bucket) != S3_GRANTS_ENDED;
+    if (is_owner || s3_key_reaches(r->caller, has_rules ? bucket->name : S3_ALL_BUCKETS)) {
         return true;
     }
     if (!s3_config_has_setting(r->config, bucket, S3_SETTING_MINIO_MODE)) {
@@ -117,11 +119,7 @@ void s3_list_buckets(struct s3_request *r) {
 
 /* ---- CreateBucket ----------------------------------------------------------------------------------------------- */
 
-/* old_grants_swept -> bucket_created -> store_first_settings -> send_created */
-struct bucket_creation {
-    struct s3_bucket *draft;
-    struct s3_grant_sweep grants;
-};
+/* bucket_created -> store_first_settings -> send_created. The state is the draft of the bucket. */
 
 static void send_created(struct s3_request *r) {
     s3_add_headerf(r, "Location", "/%s", r->bucket);
@@ -135,8 +133,7 @@ static bool has_settings(const struct s3_bucket *bucket) {
 /* Clients such as rclone create their bucket before each upload, and accept only success or 409. As in us-east-1, an
  * owner's plain request succeeds again. It never resets an ACL. */
 static void report_existing(struct s3_request *r) {
-    const struct bucket_creation *creation = r->state;
-    const struct s3_bucket *draft = creation->draft, *b = r->settings;
+    const struct s3_bucket *draft = r->state, *b = r->settings;
     if (!b) {
         s3_fail(r, S3_OperationAborted);
     } else if (!may_use(r->caller, b->name, b->record.owner) && !key_policy_shows(r, b)) {
@@ -150,17 +147,14 @@ static void report_existing(struct s3_request *r) {
 }
 
 static void store_first_settings(struct s3_request *r) {
-    const struct bucket_creation *creation = r->state;
-    const struct s3_bucket *draft = creation->draft;
-    struct shoal_step steps[S3_SETTINGS + 2];
+    const struct s3_bucket *draft = r->state;
+    struct shoal_step steps[S3_SETTINGS + 1];
     size_t count = 0;
     if (!r->settings || strcmp(r->settings->record.owner, s3_key_id(r->caller)) != 0) {
         s3_fail(r, S3_OperationAborted);
         return;
     }
     steps[count++] = s3_bucket_row_step(r, r->settings->record.created_ms, S3_RECORD_SETTING, "");
-    steps[count++] =
-        (struct shoal_step){.kind = SHOAL_STEP_REMOVE, .key = s3_printf(r, S3_AWAITED_ROW "%s", r->bucket)};
     for (unsigned i = 0; i < S3_SETTINGS; i++) {
         if (draft->documents[i] && draft->documents[i][0] != '\0') {
             steps[count++] =
@@ -177,22 +171,6 @@ static void bucket_created(struct s3_request *r, struct shoal_op *op, int status
     }
     s3_config_record_changed(r->config, r->bucket);
     s3_load_bucket(r, r->bucket, &r->settings, status == 0 ? store_first_settings : report_existing);
-}
-
-static void old_grants_swept(struct s3_request *r, struct shoal_op *op, int status) {
-    struct bucket_creation *creation = r->state;
-    status = s3_grant_sweep_step(&creation->grants, op);
-    if (status < 0) {
-        s3_fail_op(r, op, status);
-    } else if (status == 0) {
-        s3_drop(r, op);
-        s3_follow(r, creation->grants.next, old_grants_swept);
-    } else if (status == SHOAL_DONE) {
-        const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = s3_key_id(r->caller),
-                                                                   .object_lock = creation->draft->record.object_lock);
-        s3_drop(r, op);
-        s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
-    }
 }
 
 static bool read_first_settings(struct s3_request *r, struct s3_bucket *draft, struct s3_refusal *why) {
@@ -271,8 +249,7 @@ void s3_create_bucket(struct s3_request *r) {
     if (!is_signed(r)) {
         return;
     }
-    struct bucket_creation *creation = r->state = s3_alloc(r, sizeof(*creation));
-    struct s3_bucket *draft = creation->draft =
+    struct s3_bucket *draft = r->state =
         s3_bucket_draft(r, &(struct shoal_bucket_record){.owner = s3_key_id(r->caller)});
     if (!read_configuration(r, draft)) {
         return;
@@ -289,8 +266,9 @@ void s3_create_bucket(struct s3_request *r) {
     } else if (!s3_bucket_may_create(r->caller, r->bucket, &why)) {
         s3_fail_as(r, &why);
     } else if (accept_first_acl(r, draft)) {
-        s3_follow(r, s3_grant_sweep_start(&creation->grants, r->shoal, r->bucket, S3_SWEEP_BEFORE_CREATION),
-                  old_grants_swept);
+        const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = s3_key_id(r->caller),
+                                                                   .object_lock = draft->record.object_lock);
+        s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
     }
 }
 

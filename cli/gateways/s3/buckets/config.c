@@ -1,12 +1,14 @@
 /* The watched copy of the configuration space, and the cache of buckets. */
 #include "cli/gateways/s3/buckets/config.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <uthash.h>
 
 #include "cli/gateways/http/handle.h"
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/auth/policy.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
@@ -15,7 +17,6 @@
 #define RECORD_REFRESH_MS 3000 /* then one request reads the record again, while others still use the cached one */
 #define RECORD_TRUST_MS 6000
 #define CACHED_BUCKETS_MAX 1024
-#define REMOVED_SUFFIX "@removed"
 
 struct cached_key {
     struct s3_key key;
@@ -52,6 +53,7 @@ struct s3_config {
     uint64_t published_revision;
     uint64_t changes, changes_of[S3_SETTINGS];
     struct cached_key *keys_by_name, *keys_by_id, *keys_by_access_key;
+    json_t *granted_dates; /* by bucket */
     struct setting_row *rows;
     struct cached_bucket *buckets;
 };
@@ -95,14 +97,16 @@ bool s3_config_has_user(const struct s3_config *c, const char *id) {
 }
 
 const char *s3_config_user_name(void *config, struct http_arena *arena, const char *id) {
+    char name[S3_USER_MAX + 1];
     const struct cached_key *cached = key_with_id(config, id);
-    if (cached) {
-        return cached->key.id[0] != '\0' ? http_arena_printf(arena, "%s", cached->key.name) : id;
+    if (!cached) {
+        cached = key_named(config, id);
     }
-    if (key_named(config, id)) {
-        return http_arena_printf(arena, "%.*s" REMOVED_SUFFIX, (int)(S3_USER_MAX - strlen(REMOVED_SUFFIX)), id);
+    if (!cached || cached->key.id[0] == '\0') {
+        return id;
     }
-    return id;
+    CHECK(s3_key_names_user(&cached->key, id, name));
+    return http_arena_printf(arena, "%s", name);
 }
 
 const char *s3_config_user_id(void *config, struct http_arena *arena, const char *name) {
@@ -111,7 +115,7 @@ const char *s3_config_user_id(void *config, struct http_arena *arena, const char
     if (cached) {
         return http_arena_printf(arena, "%s", s3_key_id(&cached->key));
     }
-    if (!suffix || strcmp(suffix, REMOVED_SUFFIX) != 0) {
+    if (!suffix || strcmp(suffix, S3_REMOVED_SUFFIX) != 0) {
         return name;
     }
     const char *id = http_arena_copy(arena, name, (size_t)(suffix - name));
@@ -274,6 +278,24 @@ bool s3_config_has_setting(const struct s3_config *c, const struct shoal_bucket 
     return find_row(c, found->name, found->record.created_ms, setting) != NULL;
 }
 
+static void granted_date_changed(struct s3_config *c, const char *bucket, const struct shoal_key *row) {
+    if (row->version == 0) {
+        (void)json_object_del(c->granted_dates, bucket);
+    } else {
+        CHECK(json_object_set_new_nocheck(c->granted_dates, bucket, json_integer((json_int_t)s3_granted_date(row))) ==
+              0);
+    }
+}
+
+enum s3_grants_state s3_config_grants_state(const struct s3_config *c, const struct shoal_bucket *found) {
+    const json_t *date = json_object_get(c->granted_dates, found->name);
+    const uint64_t granted_ms = (uint64_t)json_integer_value(date);
+    if (s3_grants_have_ended(granted_ms, found->record.created_ms)) {
+        return S3_GRANTS_ENDED;
+    }
+    return date && granted_ms == 0 ? S3_GRANTS_WAITING : S3_GRANTS_CURRENT;
+}
+
 static void apply_rows(const struct s3_config *c, struct s3_bucket *bucket) {
     for (unsigned i = 0; i < S3_SETTINGS; i++) {
         struct setting_row *row = find_row(c, bucket->name, bucket->record.created_ms, i);
@@ -406,6 +428,7 @@ static void clear(struct s3_config *c) {
     while (c->rows) {
         remove_row(c, c->rows);
     }
+    (void)json_object_clear(c->granted_dates);
     c->has_lost_rows = c->has_format = false;
     c->revision = 0;
     c->trusted_until_ms = 0;
@@ -439,6 +462,8 @@ static void take_event(struct s3_config *c, const struct shoal_watch_event *even
         key_changed(c, event->key->key + strlen(S3_KEY_ROW), event->key);
     } else if (event->kind == SHOAL_WATCH_KEY && http_starts_with(event->key->key, S3_BUCKET_ROW)) {
         bucket_changed(c, event->key->key + strlen(S3_BUCKET_ROW), event->key);
+    } else if (event->kind == SHOAL_WATCH_KEY && http_starts_with(event->key->key, S3_GRANTED_ROW)) {
+        granted_date_changed(c, event->key->key + strlen(S3_GRANTED_ROW), event->key);
     } else if (event->kind == SHOAL_WATCH_KEY && strcmp(event->key->key, S3_REVIEW_LOST_ROW) == 0) {
         loss_changed(c, event->key);
     } else if (event->kind == SHOAL_WATCH_KEY && strcmp(event->key->key, S3_FORMAT_ROW) == 0) {
@@ -504,6 +529,8 @@ struct s3_config *s3_config_open(struct shoal *shoal, uv_loop_t *loop, struct s3
     c->shoal = shoal;
     c->progress = progress;
     c->logs = logs;
+    c->granted_dates = json_object();
+    CHECK(c->granted_dates);
     (void)uv_timer_init(loop, &c->retry);
     c->retry.data = c;
     start_watch(&c->retry);
@@ -513,5 +540,6 @@ struct s3_config *s3_config_open(struct shoal *shoal, uv_loop_t *loop, struct s3
 void s3_config_close(struct s3_config *c) {
     shoal_op_free(c->watch);
     clear(c);
+    json_decref(c->granted_dates);
     uv_close((uv_handle_t *)&c->retry, handle_free_owner);
 }

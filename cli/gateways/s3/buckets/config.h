@@ -6,6 +6,7 @@
  *     bucket/NAME/CREATED/SETTING   a document (bucket.h). CREATED is the creation time in the bucket's record, so a
  *                                   later bucket of the same name inherits nothing.
  *     bucket/NAME/CREATED/record    empty; written after each change of the record, so that gateways read that again
+ *     granted/NAME                  the bucket that the rules of keys refer to (grant_sweep.h)
  *     format                        see S3_FORMAT_ROW
  *     review/lost                   empty; any bucket may lack a restriction, so each counts as `unreadable`
  *
@@ -65,6 +66,9 @@ struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name);
 /* Counts the changes of all buckets' rows, and of this bucket's record. */
 uint64_t s3_config_changes(const struct s3_config *c, const char *name);
 bool s3_config_has_setting(const struct s3_config *c, const struct shoal_bucket *found, enum s3_setting setting);
+/* Whether the keys' rules on this name await a bucket, or refer to an earlier one. Both need a sweep. */
+enum s3_grants_state { S3_GRANTS_CURRENT, S3_GRANTS_WAITING, S3_GRANTS_ENDED };
+enum s3_grants_state s3_config_grants_state(const struct s3_config *c, const struct shoal_bucket *found);
 /* Returns a reference to the bucket with the settings of its rows. */
 struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct shoal_bucket *found);
 /* Returns a reference to a bucket with the last known state of this setting, or NULL. It needs no swarm, and may be

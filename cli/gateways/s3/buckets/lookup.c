@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "cli/gateways/s3/auth/access.h"
+#include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/lib/shoal_encryption.h"
 #include "crypto/check.h"
@@ -19,7 +21,9 @@ struct s3_lookup {
     const char *name;
     const struct s3_bucket **ret_bucket;
     uint64_t changes;
-    bool adopted;
+    bool adopted, has_swept;
+    enum s3_grants_state grants;
+    struct s3_grant_sweep *sweep;
     struct s3_bucket *bucket; /* while its kind is read; the request holds the reference */
 };
 
@@ -113,11 +117,13 @@ const char *s3_user_name(struct s3_request *r, const char *id) {
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
 
-static void deliver(struct s3_request *r, struct s3_bucket *bucket, const struct s3_bucket **ret_bucket,
+/* The request holds the bucket's reference. Its key may have lost its rights on an earlier bucket since it was read. */
+static void deliver(struct s3_request *r, const struct s3_bucket *bucket, const struct s3_bucket **ret_bucket,
                     s3_step *next) {
-    s3_bucket_keep(r, bucket);
     *ret_bucket = bucket;
-    next(r);
+    if (!bucket || !r->caller || s3_renew_caller(r)) {
+        next(r);
+    }
 }
 
 static void request_record(struct s3_request *r);
@@ -171,8 +177,33 @@ static void kind_read(struct s3_request *r, struct shoal_op *op, int status) {
         CHECK(s3_bucket_apply(b, S3_SETTING_ENCRYPTION, S3_ENCRYPTION_DOCUMENT, strlen(S3_ENCRYPTION_DOCUMENT), &why));
     }
     s3_config_add_bucket(r->config, b, l->changes);
-    *l->ret_bucket = b;
-    l->after_load(r);
+    deliver(r, b, l->ret_bucket, l->after_load);
+}
+
+/* Rights that await the bucket are valid without their date, so that a full swarm still serves it. */
+static void grants_swept(struct s3_request *r, struct shoal_op *op, int status) {
+    struct s3_lookup *l = r->lookup;
+    status = s3_grant_sweep_step(l->sweep, op);
+    if (status == SHOAL_PENDING) {
+        return;
+    }
+    if (status < 0 && l->grants == S3_GRANTS_ENDED) {
+        s3_fail_op(r, op, status);
+        return;
+    }
+    s3_drop(r, op);
+    if (status == 0) {
+        s3_follow(r, l->sweep->next, grants_swept);
+    } else {
+        l->has_swept = true;
+        s3_refresh_config(r, request_record);
+    }
+}
+
+static void sweep_grants(struct s3_request *r) {
+    struct s3_lookup *l = r->lookup;
+    l->sweep = s3_alloc(r, sizeof(*l->sweep));
+    s3_follow(r, s3_grant_sweep_start(l->sweep, r->shoal, l->name, S3_SWEEP_BEFORE_USE), grants_swept);
 }
 
 static void record_read(struct s3_request *r, struct shoal_op *op, int status) {
@@ -191,12 +222,17 @@ static void record_read(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_bucket *bucket = NULL;
     if (status == 0 && current) {
         bucket = s3_config_new_bucket(r->config, found);
+        s3_bucket_keep(r, bucket);
+        l->grants = s3_config_grants_state(r->config, found);
     }
     s3_drop(r, op);
     if (!current) {
         s3_refresh_config(r, request_record);
+    } else if (bucket && l->grants == S3_GRANTS_ENDED && l->has_swept) {
+        s3_fail(r, S3_OperationAborted);
+    } else if (bucket && l->grants != S3_GRANTS_CURRENT && !l->has_swept) {
+        sweep_grants(r);
     } else if (bucket) {
-        s3_bucket_keep(r, bucket);
         l->bucket = bucket;
         s3_await(r, shoal_bucket_key_id(r->shoal, s3_printf(r, "%s/", l->name)), kind_read);
     } else if (l->adopted) {
@@ -215,6 +251,7 @@ static void request_record(struct s3_request *r) {
 void s3_load_bucket(struct s3_request *r, const char *name, const struct s3_bucket **ret_bucket, s3_step *next) {
     struct s3_bucket *cached = s3_config_bucket(r->config, name);
     if (cached) {
+        s3_bucket_keep(r, cached);
         deliver(r, cached, ret_bucket, next);
         return;
     }

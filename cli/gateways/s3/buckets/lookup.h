@@ -7,7 +7,8 @@
 #include "cli/gateways/s3/request.h"
 
 /* Sets *ret_bucket, which stays valid as long as the request, or to NULL if there is no such bucket. A bucket that only
- * commands have filled gets its record here. */
+ * commands have filled gets its record here, and the keys lose their rights on an earlier one. That may replace
+ * r->caller. */
 void s3_load_bucket(struct s3_request *r, const char *name, const struct s3_bucket **ret_bucket, s3_step *next);
 /* Waits until the cache has every change that was complete before the call. */
 void s3_refresh_config(struct s3_request *r, s3_step *next);
