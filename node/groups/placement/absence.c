@@ -147,6 +147,14 @@ static bool is_needed(const struct absence_view *view, const struct arc_roll *ro
     return view->is_coded && some_loss_leaves(view, roll, member->node, 0, shard_k(roll->voter_count));
 }
 
+/* A steady node has no seat while others are vacant only if it has ceded it, for a quorum on more hosts or zones. */
+static bool has_ceded_seat(const struct absence_view *view, const struct member *member) {
+    if (member->role != MEMBER_STEADY || member->fit.is_limited || arc_nodes_has_voter(view->goal, member->node)) {
+        return false;
+    }
+    return view->goal.voter_count < view->replicas;
+}
+
 bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row) {
     const struct member *member = members_find(view->members, row->node);
     CHECK(!(row->flags & RAFT_VOTER));
@@ -160,6 +168,9 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
     const struct arc_roll roll = roll_of(view);
     if (member->state == MEMBER_OUT) {
         return is_needed(view, &roll, member);
+    }
+    if (has_ceded_seat(view, member) && members_any_is_out(view->members)) {
+        return true;
     }
     if (has_returned(row, member)) {
         return !voters_are_restored(view, &roll);
