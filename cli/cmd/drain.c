@@ -18,6 +18,7 @@
 #include "node/system/system.h"
 
 #define DRAIN_STATUS_EVERY_MS 250 /* shorter than the time for which a node still responds after it has left */
+#define DRAIN_PAUSE_MS 20000      /* without progress, after which the command reports the state of the swarm */
 
 struct drain {
     const struct cli_args *args;
@@ -29,11 +30,14 @@ struct drain {
     const char *host;         /* or NULL */
     struct host_members on_host;
     bool wait;
-    uint32_t node;  /* the draining node */
-    struct eta eta; /* counts the groups that it still serves */
-    uint64_t used;  /* the most bytes that it was seen to use */
-    bool seen;      /* it has been seen in the draining state */
-    bool shown;     /* the progress line is on the terminal */
+    uint32_t node;     /* the draining node */
+    struct eta eta;    /* counts the groups that it still serves */
+    uint64_t used;     /* the most bytes that it was seen to use */
+    uint32_t left;     /* the groups that it served at the last poll */
+    uint64_t moved_ms; /* when that number last changed */
+    bool has_explained_pause;
+    bool seen;  /* it has been seen in the draining state */
+    bool shown; /* the progress line is on the terminal */
 };
 
 static void drain_clear(struct drain *d) {
@@ -64,6 +68,27 @@ static int drain_poll(struct drain *d) {
     TRY(member_read(d->args, d->shoal, &(const struct cli_member){.number = d->node}, &d->reading));
     d->node = d->reading.node->number;
     return CLI_DONE;
+}
+
+/* A drain can lose the space or the nodes that it had at its start. It then waits, and the user must learn why. */
+static void drain_explain_pause(struct drain *d) {
+    const struct shoal_swarm *swarm = d->reading.swarm;
+    drain_clear(d);
+    for (size_t i = 0; i < swarm->reason_count; i++) {
+        if (swarm->reasons[i].health != SHOAL_HEALTHY) {
+            cli_note("drain: %s; %s", swarm->reasons[i].text, swarm->reasons[i].remedy);
+        }
+    }
+    d->has_explained_pause = true;
+}
+
+static bool drain_is_paused(struct drain *d) {
+    const uint64_t now_ms = sys_monotonic_ms();
+    if (d->moved_ms == 0 || d->reading.node->replicas != d->left) {
+        d->left = d->reading.node->replicas;
+        d->moved_ms = now_ms;
+    }
+    return now_ms >= d->moved_ms + DRAIN_PAUSE_MS;
 }
 
 /* Sets *ret_over, and then *ret_exit, once the member has left or has stopped draining. */
@@ -109,6 +134,10 @@ static int drain_wait(struct drain *d) {
         if (over) {
             return exit_code;
         }
+        if (d->reading.with_health) {
+            drain_explain_pause(d);
+        }
+        d->reading.with_health = drain_is_paused(d) && !d->has_explained_pause;
         if (poll(&signals, 1, DRAIN_STATUS_EVERY_MS) > 0) {
             return drain_interrupted(d);
         }

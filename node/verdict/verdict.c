@@ -628,7 +628,16 @@ static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out
     under -= explained;
     add_arcs(s, under, "is", "are", out);
     phrase_add(out->problem, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
-    if (explain_paused(s, out) || explain_paused_recoding(s, out) || count_members(s, is_part_time_away) == 0) {
+    if (explain_paused(s, out) || explain_paused_recoding(s, out)) {
+        return true;
+    }
+    if (count_short(s) == 0 && count_members(s, is_unexpectedly_down) > 0) { /* No earlier reason has named it. */
+        phrase_add(out->problem, ", and ");
+        add_unreachable(s, is_unexpectedly_down, out);
+        add_recovery_remedy(s, out);
+        return true;
+    }
+    if (count_members(s, is_part_time_away) == 0) {
         return true;
     }
     phrase_add(out->problem, ", which may need a part-time node to return");

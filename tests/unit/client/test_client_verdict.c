@@ -158,6 +158,11 @@ static const struct situation situations[] = {
      STATUS(ARCS(63, 1, 0), COPIES = {0, 0, 0, 64}),
      {{UP}, {UP}, {UP}, {UP}},
      "degraded: 1 of 64 arcs is still moving to its assigned nodes; wait: rebalancing is automatic\n"},
+    {"a move waits for a node that no arc needs for its replicas",
+     STATUS(ARCS(60, 4, 0), COPIES = {0, 0, 0, 64}),
+     {{UP}, {UP}, {UP}, {MUTE(42000, 9 * MINUTE)}},
+     "degraded: 4 of 64 arcs are still moving to their assigned nodes, and node 4 has been unreachable for 42 s; check "
+     "that it is running and reachable; otherwise it is marked out in 9 min, and other nodes rebuild the replicas\n"},
     {"disks",
      STATUS(ARCS(0, 64, 0), COPIES = {0, 0, 64, 0}),
      {{UP, .disk = DISK_FULL}, {UP, .disk = DISK_HUNG}, {UP, .disk = DISK_LOST}, {UP, .disk = DISK_FULL}},
