@@ -41,6 +41,10 @@ wait_for 60 "a node may stop" shoal 1 ok-to-stop 3 >/dev/null
 
 shoal 1 set 2 capacity=34MiB >/dev/null || fail "a capacity cannot be set"
 wait_for 30 "the capacity is known" status_is 1 ".members[1].capacity == $((34 * MIB)) and .members[1].used > $((16 * MIB))"
+forecast_is_current() { # The nodes report their coded chunks once a second.
+    shoal 1 drain --dry-run 3 2>&1 | grep -q 'must first be decoded'
+}
+wait_for 30 "the forecast includes the file" forecast_is_current
 refused 1 'must first be decoded' "a drain to two nodes without the space to decode" shoal 1 drain 3
 refused 1 'decoding needs about .* MiB on node 2' "a reversal without the space" shoal 1 bucket set cold class=replicated
 shoal 1 set 2 capacity=all >/dev/null || fail "a capacity cannot be set"

@@ -36,7 +36,7 @@ done
 
 expect 0 "a host enters maintenance" shoal 1 maintain --host b --for 1h
 [ ! -s "$work/stderr" ] || fail "a warning: $(cat "$work/stderr")"
-shows '[.members[] | select(.maintenance_ms != null and .leaders == 0) | .node] == [3, 4]' || fail "not nodes 3 and 4"
+wait_for 15 "its nodes lead nothing" shows '[.members[] | select(.maintenance_ms != null and .leaders == 0) | .node] == [3, 4]'
 expect 0 "and leaves it" shoal 1 maintain --host b --end
 shows 'all(.members[]; .maintenance_ms == null)' || fail "maintenance continues"
 
