@@ -208,30 +208,31 @@ static void lose_part_time_seat(struct script *s) {
     fixture_end(d);
 }
 
-/* Without the witness, only three voters on three hosts survive a host. Nodes 2 and 5 then share one seat. */
-static void cede_steady_seat(struct script *s) {
+/* Without the member that goes out, only three voters on three hosts survive a host. Nodes 1 and 5 share one seat. */
+static void cede_steady_seat(struct script *s, uint32_t out) {
     const struct fixture_options options = {
-        .nodes = 5, .founders = 4, .replicas = 5, .layout = "abcab", .part_time = NODE(3), .witnesses = NODE(4)};
+        .nodes = 5, .founders = 4, .replicas = 5, .layout = "abcba", .part_time = NODE(3), .witnesses = NODE(4)};
     struct sim_fixture *d = found(s, options);
     fixture_join(d, 5, 1);
     fixture_run_for(d, SETTLE_MS);
     const struct coded_file f = coded_put(d);
-    fixture_go_out(d, 4);
+    fixture_go_out(d, out);
     fixture_run_for(d, SWEPT_MS);
     script_require(s, row_of(d, 3).flags == RAFT_VOTER && count_groups_with(d, 3) > 0, "a steady node cedes its seat");
-    expect_form(&f, 2, HOLDING_FULL, "a steady node has deleted its copy");
+    expect_form(&f, 1, HOLDING_FULL, "a steady node has deleted its copy");
     expect_form(&f, 5, HOLDING_FULL, "a steady node has deleted its copy");
     expect_healthy_arcs(d);
 
-    fixture_start(d, 4);
+    fixture_start(d, out);
     fixture_run_for(d, SWEPT_MS);
-    script_expect(s, count_groups_with(d, 5) == 2, "the seats do not return with the witness");
+    script_expect(s, count_groups_with(d, 5) == 2, "the seats do not return with the member");
     fixture_end(d);
 }
 
 /* The node that goes out shares its host. */
 void scenario_absent_seat(struct script *s) {
-    cede_steady_seat(s);
+    cede_steady_seat(s, 4);
+    cede_steady_seat(s, AWAY);
     lose_part_time_seat(s);
     yield_seat_to_witness(s);
 }

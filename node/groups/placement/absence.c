@@ -17,6 +17,7 @@ struct arc_roll {
     uint32_t out_voter;      /* the node of the last of them */
     struct node_set serving; /* the voters that are up */
     struct node_set holders; /* those of them that are no witness */
+    unsigned old_holders;    /* the same in the old half of a joint configuration */
     struct node_set absent;  /* the data nodes that are out, or kept as learners since they were */
     bool has_witness;
     bool has_idle_witness; /* it is out, or has no vote */
@@ -54,6 +55,7 @@ static struct arc_roll roll_of(const struct absence_view *view) {
             roll.has_idle_witness |= !votes || member->state == MEMBER_OUT;
             continue;
         }
+        roll.old_holders += (row->flags & RAFT_VOTER_OLD) && member_serves(member);
         if (votes && member_serves(member)) {
             add_node(&roll.holders, row->node);
         } else if (member->state == MEMBER_OUT || has_returned(row, member)) {
@@ -147,12 +149,14 @@ static bool is_needed(const struct absence_view *view, const struct arc_roll *ro
     return view->is_coded && some_loss_leaves(view, roll, member->node, 0, shard_k(roll->voter_count));
 }
 
-/* A steady node has no seat while others are vacant only if it has ceded it, for a quorum on more hosts or zones. */
-static bool has_ceded_seat(const struct absence_view *view, const struct member *member) {
-    if (member->role != MEMBER_STEADY || member->fit.is_limited || arc_nodes_has_voter(view->goal, member->node)) {
+/* A steady node cedes its seat to a witness or a part-time node, for a quorum on more hosts or zones. Unlike a move,
+ * that costs a copy. */
+static bool has_ceded_seat(const struct absence_view *view, const struct arc_roll *roll, const struct raft_replica *row,
+                           const struct member *member) {
+    if (member->role != MEMBER_STEADY || member->fit.is_limited || roll->holders.count >= view->replicas) {
         return false;
     }
-    return view->goal.voter_count < view->replicas;
+    return row->is_kept || roll->holders.count < roll->old_holders;
 }
 
 bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row) {
@@ -169,7 +173,7 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
     if (member->state == MEMBER_OUT) {
         return is_needed(view, &roll, member);
     }
-    if (has_ceded_seat(view, member) && members_any_is_out(view->members)) {
+    if (has_ceded_seat(view, &roll, row, member) && members_any_is_out(view->members)) {
         return true;
     }
     if (has_returned(row, member)) {
