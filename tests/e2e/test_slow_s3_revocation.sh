@@ -97,6 +97,8 @@ check "public=no also binds an old gateway" 403 2 '' /deleted/k
 expect 0 "an old command removes a key" "$old" key -d 2 rm bob
 gets 403 1 "$(new_key "$new" 1 bob)" /his/k || fail "its name passes on its bucket"
 ! grep adopted 1.log || fail "a key is adopted before all members are upgraded"
+expect 0 "a backup before the finalization" shoal 1 backup mixed
+expect 0 "the previous release can still use it" "$old" backup --verify mixed
 
 # --- after it ---
 
@@ -110,6 +112,9 @@ expect 0 "the remedy" shoal 1 key rm forgotten
 shoal 1 key review | grep 'PUBLIC ACL' >found
 [ "$(wc -l <found)" -eq 1 ] && grep -q site/k found || fail "the review lists other files than the public one: $(cat found)"
 check "an old public file stays public" 200 3 '' /site/k
+await_protocol "$newest_protocol" 1
+expect 0 "a backup after it" shoal 1 backup mixed
+refused 1 'format 6' "the previous release would publish its files" "$old" backup --verify mixed
 
 # --- declared keys ---
 
