@@ -393,8 +393,8 @@ struct shoal_bucket_options {
     uint64_t sse;               /* enum shoal_sse */
 };
 /* Each changes the record atomically. The first fails with SHOAL_ERR_EXISTS, and the others with SHOAL_ERR_NO_BUCKET.
- * A deletion fails with SHOAL_ERR_IN_USE while there are files, or versions or markers that versioning keeps.
- * It concerns only the record; 'shoal bucket rm' also removes settings, uploads and the rights of S3 keys. */
+ * A deletion erases automatic old versions, and fails with SHOAL_ERR_IN_USE while there are files or other versions.
+ * It removes only the record; 'shoal bucket rm' also removes settings, uploads and the rights of S3 keys. */
 struct shoal_op *shoal_bucket_create(struct shoal *s, const char *name, const struct shoal_bucket_options *options);
 struct shoal_op *shoal_bucket_update(struct shoal *s, const char *name, const struct shoal_bucket_options *options);
 struct shoal_op *shoal_bucket_delete(struct shoal *s, const char *name, const struct shoal_bucket_options *options);

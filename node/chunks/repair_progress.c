@@ -127,7 +127,7 @@ void chunks_repair_progress(const struct chunks *c, struct repair_progress *out)
             add_absent(c->params.groups, group, out);
         }
     }
-    if (history_relieves_self(c->params.groups)) {
+    if (history_relieves(c->params.groups, groups_self(c->params.groups))) {
         out->paused_arcs = 0; /* They continue within seconds. */
     }
 }

@@ -6,36 +6,56 @@
 #include "crypto/minmax.h"
 #include "node/files/internal.h"
 #include "node/groups/health/history.h"
+#include "node/groups/placement/recoding.h"
+#include "node/groups/placement/slots.h"
 
 #define COUNT_GROUPS_MAX 4
 #define COUNT_DELAY_MS 1000
 #define COUNT_PAUSE_MS 20
 
-struct content_sums {
-    uint64_t yielding_bytes, kept_bytes;
-};
-
 struct arc_content {
     bool is_led;
-    struct content_sums counted, partial; /* of the last walk, and of the running one */
+    struct history_sums counted, partial; /* of the last walk, and of the running one */
 };
 
-static void set_counted(struct files *f, uint32_t group, struct content_sums sums) {
-    struct content_sums *counted = &f->arc_contents[group].counted;
-    f->led_yielding_bytes += sums.yielding_bytes - counted->yielding_bytes;
-    f->led_kept_bytes += sums.kept_bytes - counted->kept_bytes;
-    *counted = sums;
-    history_set_counts(f->params.groups, f->led_yielding_bytes, f->led_kept_bytes);
+static void set_counted(struct files *f, uint32_t group, struct history_sums sums) {
+    struct history_sums all = {0};
+    if (memcmp(&sums, &f->arc_contents[group].counted, sizeof(sums)) == 0) {
+        return;
+    }
+    f->arc_contents[group].counted = sums;
+    for (uint32_t each = GROUPS_ROOT + 1; each < groups_count(f->params.groups); each++) {
+        history_sums_add(&all, &f->arc_contents[each].counted);
+    }
+    history_set_sums(f->params.groups, &all);
 }
 
 static bool begin_walk(void *ctx, uint32_t group) {
     struct files *f = ctx;
-    f->arc_contents[group].partial = (struct content_sums){0};
+    f->arc_contents[group].partial = (struct history_sums){0};
     return true;
 }
 
+static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
+    const struct files *f = ctx;
+    files_query_arc_buckets(ctx, page, out);
+    out->u.buckets.finds_snapshots = groups_has_feature(f->params.groups, FEATURE_HISTORY);
+}
+
+static uint64_t least_space(const struct groups *g, uint32_t group, const struct storage_policy *policy,
+                            uint64_t bytes) {
+    if (policy->compression != COMPRESSION_NONE) {
+        return 0;
+    }
+    if (groups_has_outdated_marks(g, group)) {
+        return bytes / SHARD_K_MAX;
+    }
+    const uint8_t k = policy->storage_class == STORAGE_CODED ? groups_placed_k(g, group) : 0;
+    return bytes / MAX(k, 1);
+}
+
 static int read_row(void *ctx, struct leader_task_page *page) {
-    struct content_sums *sums = &((struct files *)ctx)->arc_contents[page->group].partial;
+    struct files *f = ctx;
     struct bucket_row row;
     TRY(page_bucket_next(&page->rows, &row));
     page->name = (struct name){.bucket_size = row.bucket_size};
@@ -44,8 +64,14 @@ static int read_row(void *ctx, struct leader_task_page *page) {
 
     const uint64_t undo_bytes = saturating_sub(row.count.old_bytes, row.count.retained_bytes);
     const uint64_t yielding_bytes = bucket_is_automatic(&row.settings) ? undo_bytes : 0;
-    sums->yielding_bytes += yielding_bytes;
-    sums->kept_bytes += row.count.bytes + row.count.old_bytes - yielding_bytes;
+    const uint64_t kept_bytes = saturating_sub(row.count.bytes + row.count.old_bytes, yielding_bytes);
+    const struct history_sums sums = {.yielding_bytes = yielding_bytes,
+                                      .coded_bytes = row.storage.storage_class == STORAGE_CODED ? yielding_bytes : 0,
+                                      .held_bytes = row.has_snapshots ? yielding_bytes : 0,
+                                      .kept_bytes = kept_bytes,
+                                      .least_bytes =
+                                          least_space(f->params.groups, page->group, &row.storage, kept_bytes)};
+    history_sums_add(&f->arc_contents[page->group].partial, &sums);
     return 0;
 }
 
@@ -73,7 +99,7 @@ void history_count_leader(struct files *f, uint32_t group, bool leading) {
         CHECK(f->arc_contents);
     }
     f->arc_contents[group].is_led = leading;
-    set_counted(f, group, (struct content_sums){0});
+    set_counted(f, group, (struct history_sums){0});
     history_count_changed(f, group);
 }
 
@@ -91,7 +117,7 @@ int history_count_new(struct files *f) {
                                               .retry_ms = f->params.tuning.old_versions_every_ms,
                                               .delay_ms = COUNT_DELAY_MS,
                                               .wanted = begin_walk,
-                                              .build_query = files_query_arc_buckets,
+                                              .build_query = build_query,
                                               .row = read_row,
                                               .rewind = end_page,
                                               .ctx = f};

@@ -81,6 +81,17 @@ enum name_removal {
     REMOVAL_MOVED      /* Keep only the older versions; release 0.1.0 logged this for a move. */
 };
 
+/* The treatment of a partition's undo versions by the deletion of its bucket. */
+enum deletion_undo {
+    DELETION_IGNORES_UNDO, /* Only before protocol 16. */
+    DELETION_NEEDS_NO_UNDO,
+    DELETION_ERASES_UNDO /* It only erases some, if nothing else would refuse the deletion. */
+};
+
+/* A version that a move within its bucket has created has an origin: the id and then the key of the version that stays
+ * under the old name. A command that erases versions on request responds with their origins, as CBOR byte strings. */
+#define ORIGIN_MAX (VERSION_SIZE + NAME_KEY_MAX)
+
 /* The commands, in the order of their numbers. Numbers are sent to peers and stored in logs, so add new commands at the
  * end and never reuse one. Each command's row (command_row_internal.h) is in the file of its family. */
 #define COMMANDS(X)                                                                                                    \
@@ -210,8 +221,9 @@ struct command {
             struct fence fence;
             bool as_object; /* See OBJECTS.md. */
             struct upload_completion completes;
-            bool needs_key; /* The bucket must have the key of the file's seal. */
-        } put;              /* With the name of an upload's record or part, it stores that row. */
+            bool needs_key;            /* The bucket must have the key of the file's seal. */
+            struct space_bytes origin; /* See ORIGIN_MAX. */
+        } put;                         /* With the name of an upload's record or part, it stores that row. */
         struct {
             struct name name;            /* The name of the upload's record. */
             bool aborts;                 /* If false, an open upload ends only if it is idle. */
@@ -278,6 +290,7 @@ struct command {
             struct bucket_settings settings; /* A changed_ms of 0 restores the defaults. */
             struct bucket_change change;     /* For BUCKET_CHANGE only. */
             struct storage_policy storage;   /* For BUCKET_STORAGE only. */
+            uint8_t undo;                    /* For BUCKET_DELETE only: an enum deletion_undo. */
         } bucket;
         struct {
             struct space_text name;
@@ -441,7 +454,7 @@ struct command_result {
         uint64_t coded_index; /* Coded REF_ADD: that of its last reference. */
     };
     union {
-        bool must_repeat;   /* NAME_RM, SPACE_SET, SPACE_COMPACT, UPLOAD_END, FEED: rows remain. FS: its `more`. */
+        bool must_repeat;   /* A command that works in steps has left rows. FS: its `more`. */
         bool backs_off;     /* FS with ERR_BUSY: a rollback blocks the tree, so the proposer retries less often. */
         bool is_stored;     /* VERSION_SETTLE: the version is live. */
         bool was_kept;      /* REF_KEEP: a reference still existed. */
@@ -451,6 +464,7 @@ struct command_result {
     };
     union {                          /* These point into the input. */
         struct space_bytes response; /* SPACE_TXN: for space_response_decode. FS: an fs_response. */
+        struct space_bytes origins;  /* NAME_RM, OLD_VERSION_DROP: see ORIGIN_MAX. */
         struct space_bytes holder;   /* ERR_BUSY: the txn_intent of the prepared transaction that conflicts, if any. */
     };
 };
@@ -558,7 +572,8 @@ struct query {
         struct {
             struct name after; /* Its key is unused. */
             unsigned after_partition;
-        } buckets; /* BUCKETS */
+            bool finds_snapshots; /* Only for a local replica. */
+        } buckets;                /* BUCKETS */
         struct {
             struct digest digest;
             struct version version; /* Only in REF. */
@@ -627,7 +642,8 @@ struct name_row {
     uint32_t chunk_count;
     struct chunk_ref *chunks; /* Points into the caller's array. */
     struct attributes attributes;
-    bool is_history; /* An undo version that a command with `keeps_history` has ended. */
+    bool is_history;           /* An undo version that a command with `keeps_history` has ended. */
+    struct space_bytes origin; /* See ORIGIN_MAX. It points into the input. */
 };
 void name_row_encode(const struct name_row *row, struct buf *out);
 int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out);
@@ -720,6 +736,7 @@ struct bucket_row {
     struct bucket_record record;
     struct storage_policy storage;
     struct bucket_kind kind; /* Only the response to QUERY_BUCKET has the layout. */
+    bool has_snapshots;      /* Only with `finds_snapshots`. */
 };
 int page_bucket_next(struct page_reader *page, struct bucket_row *out);
 

@@ -211,11 +211,14 @@ void page_put_bucket(struct page *page, struct slice bucket, struct slice value)
     buf_append(out, value.bytes, value.size);
 }
 
-void page_put_fs_bucket(struct page *page, struct slice bucket, struct slice value) {
-    struct buf *out = begin_row(page, BUCKET_ROW_FIELDS + 1);
+void page_put_fs_bucket(struct page *page, struct slice bucket, struct slice value, bool has_snapshots) {
+    struct buf *out = begin_row(page, BUCKET_ROW_FIELDS + 1 + has_snapshots);
     cbor_put_text(out, (const char *)bucket.bytes, bucket.size);
     buf_append(out, value.bytes, value.size);
     cbor_put_uint(out, LAYOUT_FS);
+    if (has_snapshots) {
+        cbor_put_bool(out, true);
+    }
 }
 
 void page_put_space(struct page *page, struct slice value) {
@@ -423,13 +426,17 @@ int page_bucket_next(struct page_reader *page, struct bucket_row *out) {
     struct name name = {0};
     struct bucket_value value = {0};
     TRY(row_begin(page, &reader));
-    const uint64_t items = cbor_get_array(&reader, BUCKET_ROW_FIELDS + 1);
+    const uint64_t items = cbor_get_array(&reader, BUCKET_ROW_FIELDS + 2);
     cbor_require(&reader, items >= BUCKET_ROW_FIELDS);
     fields_get_bucket(&reader, &name);
     bucket_value_read(&reader, &value);
     const bool is_fs = items > BUCKET_ROW_FIELDS;
     if (is_fs) {
         cbor_require(&reader, cbor_get_uint(&reader, LAYOUT_FS) == LAYOUT_FS);
+    }
+    const bool has_snapshots = items > BUCKET_ROW_FIELDS + 1;
+    if (has_snapshots) {
+        cbor_require(&reader, cbor_get_bool(&reader));
     }
     TRY(row_end(page, &reader));
 
@@ -439,7 +446,8 @@ int page_bucket_next(struct page_reader *page, struct bucket_row *out) {
                                .count = value.count,
                                .record = value.record,
                                .storage = value.storage,
-                               .kind = value.kind};
+                               .kind = value.kind,
+                               .has_snapshots = has_snapshots};
     out->kind.layout = is_fs ? LAYOUT_FS : LAYOUT_FLAT;
     memcpy(out->bucket, name.bucket, sizeof(out->bucket));
     return 0;

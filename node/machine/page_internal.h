@@ -39,7 +39,7 @@ void page_put_encoded(struct page *page, struct slice value); /* One CBOR item. 
 void page_put_ticket(struct page *page, const uint8_t id[TICKET_ID_SIZE], struct slice value);
 void page_put_old_version(struct page *page, const struct old_version_row *row); /* also for an upload or a tree */
 void page_put_bucket(struct page *page, struct slice bucket, struct slice value);
-void page_put_fs_bucket(struct page *page, struct slice bucket, struct slice value); /* with its layout */
+void page_put_fs_bucket(struct page *page, struct slice bucket, struct slice value, bool has_snapshots);
 void page_put_space(struct page *page, struct slice value);
 void page_put_fence(struct page *page, const struct fence_entry *entry);
 void page_put_feed_state(struct page *page, const struct feed_state *state);

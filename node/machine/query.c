@@ -623,7 +623,7 @@ static const struct field fs_due_fields[] = {F_UINT(request, limit),         F_U
                                              F_WHOLE(last_name_codec),       F_UINT(request, u.due.shortened_ms)};
 static const struct field bucket_fields[] = {F_OWN(request, name, field_bucket), F_UINT(request, partition)};
 static const struct field buckets_fields[] = {F_UINT(request, limit), F_BOOL(request, from_start),
-                                              F_WHOLE(last_bucket_codec)};
+                                              F_WHOLE(last_bucket_codec), F_BOOL(request, u.buckets.finds_snapshots)};
 static const struct field refs_fields[] = {F_UINT(request, limit),
                                            F_UINT(request, u.refs.before_ms),
                                            F_BOOL(request, from_start),
@@ -767,7 +767,7 @@ static const struct query_row rows[QUERY_KINDS] = {
                        PAGE(fill_expired, LIST_ENTRIES_MAX)},
     [QUERY_BUCKET] = {BY_LEASE, FOR_BUCKET, FIELDS(bucket_fields), partition_valid, partition_belongs,
                       PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
-    [QUERY_BUCKETS] = {BY_LEASE, NO_WAIT, FIELDS(buckets_fields), NULL, buckets_belong,
+    [QUERY_BUCKETS] = {BY_LEASE, NO_WAIT, LATER_FIELDS(buckets_fields, 1), NULL, buckets_belong,
                        PAGE(fill_buckets, BUCKETS_PAGE_MAX)},
     [QUERY_SPACE] = {BY_QUORUM, FOR_KEYS, FIELDS(space_fields), space_valid, space_belongs,
                      .response = response_of_space},

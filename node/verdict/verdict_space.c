@@ -26,6 +26,12 @@ static void advise_relief(const struct swarm_seen *s, const struct client_member
     out->advice.number = MAX(out->advice.number, count);
 }
 
+/* All zeros if the node has no old versions. */
+static struct fact yielding_of(const struct swarm_seen *s, uint32_t node) {
+    const struct fact *yielding = facts_find(s->facts, FACT_YIELDING, node);
+    return yielding ? *yielding : (struct fact){0};
+}
+
 bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *fit = facts_find(s->facts, FACT_FILES_FIT, 0);
     struct node_list low = {0};
@@ -37,7 +43,7 @@ bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out
             continue;
         }
         const struct fact *usable = facts_find(s->facts, FACT_USABLE, member->node);
-        if (usable && usable->value < member->capacity / DISK_WARNING_PARTS) {
+        if (usable && usable->value + yielding_of(s, member->node).value < member->capacity / DISK_WARNING_PARTS) {
             node_list_append(&low, member->node);
             advise_relief(s, member, out);
             limits_fit |= fit && fit->other == member->node;
@@ -56,7 +62,7 @@ bool verdict_reason_metadata(const struct swarm_seen *s, struct verdict_reason *
     struct node_list low = {0};
     for (size_t i = 0; i < s->count; i++) {
         const struct fact *space = facts_find(s->facts, FACT_METADATA_SPACE, s->members[i].node);
-        if (space && space->value < space->other / DISK_WARNING_PARTS) {
+        if (space && space->value + yielding_of(s, space->node).other < space->other / DISK_WARNING_PARTS) {
             node_list_append(&low, s->members[i].node);
         }
     }

@@ -69,9 +69,14 @@ static const struct field coded_fields[] = {F_UINT(struct peer_coded, replicas),
                                             F_UINT(struct peer_coded, bytes[3]), F_UINT(struct peer_coded, bytes[4])};
 static const struct schema coded_schema = {SCHEMA(struct peer_coded, coded_fields)};
 
-static const struct field history_fields[] = {
-    F_RANGE(struct peer_history, shortened_ms, 0, HISTORY_MS), F_UINT(struct peer_history, yielding_bytes),
-    F_UINT(struct peer_history, kept_bytes), F_BOOL(struct peer_history, has_waiting_put)};
+static const struct field history_fields[] = {F_RANGE(struct peer_history, shortened_ms, 0, HISTORY_MS),
+                                              F_UINT(struct peer_history, sums.yielding_bytes),
+                                              F_UINT(struct peer_history, sums.coded_bytes),
+                                              F_UINT(struct peer_history, sums.held_bytes),
+                                              F_UINT(struct peer_history, sums.kept_bytes),
+                                              F_UINT(struct peer_history, sums.least_bytes),
+                                              F_BOOL(struct peer_history, has_waiting_put),
+                                              F_BOOL(struct peer_history, has_shrunk)};
 static const struct schema history_schema = {SCHEMA(struct peer_history, history_fields)};
 
 static const struct field ping_fields[] = {

@@ -593,6 +593,31 @@ static uint64_t store_file(struct mounted *m, uint32_t number, size_t size) {
     return r.stat.inode;
 }
 
+static int undo_removal(struct sim_fixture *d, const char *name) {
+    struct user_request q = {.kind = USER_RESTORE};
+    (void)snprintf(q.name, sizeof(q.name), BUCKET "/%s", name);
+    d->script->failed = d->script->failed || !stage_request(&d->stage, 1, &q, d->response);
+    return d->response->status;
+}
+
+void scenario_undo_mount(struct script *s) {
+    const uint64_t minute_ms = 60000;
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1, .replicas = 1});
+    struct mounted m = mount_through(d, 1, true);
+    change_bucket(&m, BUCKET, BUCKET_CREATE);
+    (void)store_file(&m, 0, FS_BLOCK);
+    (void)store_file(&m, 1, FS_BLOCK);
+    script_require(s, call(&m, on_name(SHOAL_FS_UNLINK, "0")).error == 0, "a file is removed");
+    script_require(s, call(&m, on_name(SHOAL_FS_UNLINK, "1")).error == 0, "another file is removed");
+    sim_driver_free(m.driver);
+
+    fixture_run_for(d, 58 * minute_ms);
+    script_expect(s, undo_removal(d, "0") == 0, "a file that a mount has removed is gone within the hour");
+    fixture_run_for(d, 5 * minute_ms);
+    script_expect(s, undo_removal(d, "1") == ERR_NOT_FOUND, "a file that a mount has removed stays after the hour");
+    fixture_end(d);
+}
+
 /* The removal reaches a leader that rests, and nothing is applied after it. */
 void scenario_idle_orphan(struct script *s) {
     const uint64_t step_ms = 3 * (uint64_t)FS_ORPHAN_MS, rarely_ms = 1000 * step_ms;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "simnet/scenarios/fixture.h"
@@ -28,6 +29,7 @@
 #define VERSIONS_KEPT 100
 #define REBUILT_MIB 47
 #define FILES_PER_MIB 8
+#define REFUSALS_MAX 100
 #define NIGHTS 60
 #define DUMP_BYTES (24 * MIB / 5) /* The smallest disk has space for 24 MiB. */
 
@@ -81,6 +83,12 @@ static struct stored_file store(struct sim_fixture *d, enum undo_author writer, 
     const struct stored_file file = store_briefly(d, writer, name, size);
     fixture_run_for(d, LIVED_MS);
     return file;
+}
+
+/* The file takes almost no space, because all its chunks are equal. */
+static void store_repeats(struct sim_fixture *d, const char *name, uint64_t size) {
+    const struct user_request q = {.kind = USER_PUT, .size = size, .content = CONTENT_REPEATS};
+    expect_done(d, name, request(d, PERSON, name, q));
 }
 
 static void remove_file(struct sim_fixture *d, enum undo_author writer, const char *name) {
@@ -145,6 +153,20 @@ static void crowd(struct sim_fixture *d, uint32_t node) {
 static void expect_no_limit(struct sim_fixture *d, uint32_t node) {
     const struct member *row = members_find(node_members(swarm_node(&d->stage.swarm, 1)->node), node);
     script_expect(d->script, !row || !row->fit.is_limited, "node %" PRIu32 " declines a part of its share", node);
+}
+
+static void change_bucket(struct sim_fixture *d, const char *bucket, struct bucket_change change) {
+    const struct client_message m = {.kind = CLIENT_BUCKET_CHANGE,
+                                     .u.bucket = {.bucket = client_text_of(bucket), .change = change}};
+    (void)fixture_exchange(d, 1, &m);
+}
+
+static void create_bucket(struct sim_fixture *d, const char *bucket, enum bucket_layout layout) {
+    change_bucket(d, bucket, (struct bucket_change){.action = BUCKET_CREATE, .kind.layout = layout});
+}
+
+static void set_policy(struct sim_fixture *d, const char *bucket, struct storage_policy policy) {
+    script_expect(d->script, fixture_storage(d, 1, bucket, &policy) == 0, "the policy of %s cannot be set", bucket);
 }
 
 /* ---- the times --------------------------------------------------------------------------------------------------- */
@@ -214,11 +236,7 @@ static void end_in_every_way(struct sim_fixture *d, const char *bucket, struct s
 void scenario_undo_kinds(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &roomy);
     struct stored_file flat[ENDINGS], tree[ENDINGS];
-    (void)fixture_exchange(
-        d, 1,
-        &(const struct client_message){.kind = CLIENT_BUCKET_CHANGE,
-                                       .u.bucket = {.bucket = client_text_of("tree"),
-                                                    .change = {.action = BUCKET_CREATE, .kind.layout = LAYOUT_FS}}});
+    create_bucket(d, "tree", LAYOUT_FS);
     end_in_every_way(d, "flat", flat);
     end_in_every_way(d, "tree", tree);
     const struct stored_file moved = store(d, PROGRAM, "flat/moved", SMALL);
@@ -254,6 +272,60 @@ void scenario_undo_thinned(struct script *s) {
     }
     script_expect(s, count_old_versions(d) == VERSIONS_KEPT + 1, "a program's rewrites do not add one version");
     expect_kept(d, &first, "after a burst of writes");
+    fixture_end(d);
+}
+
+/* ---- erasing ----------------------------------------------------------------------------------------------------- */
+
+static void erase(struct sim_fixture *d, const char *name) {
+    expect_done(d, name, request(d, PERSON, name, (struct user_request){.kind = USER_REMOVE, .now = true}));
+}
+
+/* Returns the version under the new name. */
+static struct stored_file move(struct sim_fixture *d, struct stored_file file, const char *to) {
+    transfer(d, USER_MOVE, file.name, to);
+    (void)snprintf(file.name, sizeof(file.name), "%s", to);
+    memcpy(file.version, d->response->version, sizeof(file.version));
+    fixture_run_for(d, LIVED_MS);
+    return file;
+}
+
+void scenario_undo_erase_moved(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &roomy);
+    const struct stored_file unmoved = store(d, PERSON, "undo/a", SMALL);
+    const struct stored_file first = store(d, PERSON, "undo/a", SMALL), between = move(d, first, "undo/b");
+    const struct stored_file replaced = move(d, between, "undo/c");
+    const struct stored_file second = store(d, PERSON, "undo/a", 100), last = move(d, second, "undo/c");
+    expect_kept(d, &first, "after two moves");
+    expect_kept(d, &replaced, "after a move onto it");
+    erase(d, last.name);
+    expect_gone(d, &first, "although the file was erased two moves later");
+    expect_gone(d, &between, "although the file was erased after a move");
+    expect_gone(d, &second, "although the file was erased after a move");
+    expect_kept(d, &unmoved, "although it was never moved");
+
+    const struct stored_file returned = store(d, PERSON, "undo/d", SMALL), copy = move(d, returned, "undo/e");
+    restore(d, &returned);
+    erase(d, copy.name);
+    expect_kept(d, &returned, "although it is current again");
+    const struct stored_file exported = store(d, PERSON, "undo/f", SMALL);
+    erase(d, move(d, exported, "other/f").name);
+    expect_kept(d, &exported, "after an erasure in another bucket");
+    fixture_end(d);
+}
+
+void scenario_undo_bucket_deleted(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &roomy);
+    create_bucket(d, "undo", LAYOUT_FLAT);
+    const struct stored_file files[] = {leave(d, PERSON, "undo/a", SMALL), leave(d, PERSON, "undo/b", 100),
+                                        leave(d, PROGRAM, "undo/c", SMALL)};
+    const struct stored_file other = leave(d, PERSON, "undo2/a", SMALL);
+    change_bucket(d, "undo", (struct bucket_change){.action = BUCKET_DELETE});
+    create_bucket(d, "undo", LAYOUT_FLAT);
+    for (size_t i = 0; i < COUNT_OF(files); i++) {
+        expect_gone(d, &files[i], "in the next bucket of its name");
+    }
+    expect_kept(d, &other, "after the deletion of another bucket");
     fixture_end(d);
 }
 
@@ -293,6 +365,78 @@ void scenario_undo_put_waits(struct script *s) {
     (void)store(d, PROGRAM, "undo/c", SPACE_BYTES / 3 * 2);
     script_require(s, s->failed || node_metrics(swarm_node(&d->stage.swarm, 1)->node)->disk_refusals[DISK_CHUNKS] > 0,
                    "a chunk is refused");
+    fixture_end(d);
+}
+
+/* The put goes through another node than the removal, and may take longer than other requests. */
+static struct fixture_untracked *begin_long_put(struct sim_fixture *d, const char *name, uint64_t size) {
+    struct fixture_untracked *put = fixture_alloc(d, sizeof(*put));
+    struct user_request q = {
+        .kind = USER_PUT, .size = size, .content = new_content(d), .timeout_us = 2 * MINUTE_MS * SIM_MS};
+    (void)snprintf(q.name, sizeof(q.name), "%s", name);
+    if (!d->script->failed) {
+        fixture_untracked(d, d->stage.swarm.count, &q, put);
+    }
+    return put;
+}
+
+void scenario_undo_tree_put_waits(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    create_bucket(d, "tree", LAYOUT_FS);
+    (void)leave(d, PERSON, "tree/a", SPACE_BYTES / 3 * 2);
+    const struct fixture_untracked *put =
+        begin_long_put(d, s->seed % 2 == 0 ? "undo/b" : "tree/b", SPACE_BYTES / 3 * 2);
+    fixture_run_for(d, 2 * MINUTE_MS);
+    script_expect(s, put->received && put->result.status == 0, "the put fails: %.150s", put->result.message);
+    const uint64_t refusals =
+        s->failed ? 0 : node_metrics(swarm_node(&d->stage.swarm, 1)->node)->disk_refusals[DISK_CHUNKS];
+    script_expect(s, refusals < REFUSALS_MAX, "the waiting put keeps sending to a full disk");
+    fixture_end(d);
+}
+
+void scenario_undo_oversized_put(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    create_bucket(d, "tree", LAYOUT_FS);
+    const struct stored_file file = leave(d, PERSON, "undo/a", SMALL);
+    struct user_request q = {.kind = USER_PUT, .size = DISK_BYTES, .content = 1}; /* It announces its size. */
+    script_expect(s, request(d, PERSON, "undo/b", q)->status == ERR_NO_SPACE, "a put that cannot fit is not refused");
+    script_expect(s, request(d, PERSON, "tree/b", q)->status == ERR_NO_SPACE, "a put that cannot fit is not refused");
+    fixture_run_for(d, NOTICED_MS);
+    expect_kept(d, &file, "after a put that could never fit");
+    fixture_end(d);
+}
+
+/* At 88% the space is low, but the time is still two hours. */
+void scenario_undo_hour_last(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    const struct stored_file file = leave(d, PROGRAM, "undo/a", SMALL);
+    const struct disk *disk = swarm_node(&d->stage.swarm, 1)->ports.disk;
+    for (uint32_t i = 0; !s->failed && !disk_space_low(disk); i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "live/%" PRIu32, i);
+        (void)store_briefly(d, PROGRAM, name, MIB / 2);
+    }
+    fixture_run_for(d, EXPIRED_MS);
+    expect_kept(d, &file, "in its hour, while older history would stay");
+    fixture_end(d);
+}
+
+void scenario_undo_full_verdict(struct script *s) {
+    const uint32_t nodes = s->seed % 2 == 0 ? 1 : 3;
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = nodes, .replicas = nodes, .bits = 2, .disk_bytes = DISK_BYTES});
+    create_bucket(d, "tree", LAYOUT_FS); /* Its old versions keep the disk full for a minute. */
+    set_policy(d, "zeros", (struct storage_policy){.compression = COMPRESSION_ZSTD});
+    store_repeats(d, "zeros/a", SPACE_BYTES);
+    (void)leave(d, PERSON, "tree/a", SPACE_BYTES / 3 * 2);
+    fixture_run_for(d, NOTICED_MS);
+    const struct fixture_untracked *put = begin_long_put(d, "undo/b", SPACE_BYTES / 2);
+    for (uint32_t i = 0; i < 20; i++) {
+        fixture_run_for(d, 1000);
+        expect_verdict_ok(d, "while old versions are about to expire");
+    }
+    script_require(s, s->failed || !put->received, "the put waits");
+    fixture_run_for(d, 2 * MINUTE_MS);
     fixture_end(d);
 }
 
@@ -382,6 +526,19 @@ void scenario_undo_small_disk(struct script *s) {
         expect_verdict_ok(d, "with old versions on a small disk");
     }
     expect_no_limit(d, 1);
+    fixture_end(d);
+}
+
+void scenario_undo_half_own_disk(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .disk_bytes = 2 * DISK_BYTES});
+    (void)store(d, PERSON, "undo/a", DISK_BYTES + MIB);
+    const struct stored_file file = leave(d, PERSON, "undo/b", SMALL);
+    fixture_run_for(d, NOTICED_MS);
+    crowd(d, 3);
+    fixture_run_for(d, 2 * MINUTE_MS);
+    expect_kept(d, &file, "because another program has briefly filled a disk that was half full");
+    sim_disk_fill(fixture_host(d, 3), SIM_DISK_EMPTY);
     fixture_end(d);
 }
 
@@ -490,6 +647,88 @@ static void lose_fourth_node(struct script *s, bool drains) {
 void scenario_undo_rebuild(struct script *s) {
     lose_fourth_node(s, true);
     lose_fourth_node(s, false);
+}
+
+/* The old versions have two ages, and the rebuild needs the space of only the older ones. */
+void scenario_undo_rebuild_order(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 4, .bits = 5, .disk_bytes = DISK_BYTES, .out_after_ms = 20000});
+    (void)store_many(d, "live", 10, false);
+    const struct stored_file older = store_many(d, "older", REBUILT_MIB - 11, true);
+    fixture_crash(d, 4, SIM_CRASH_POWER);
+    fixture_run_for(d, 17000);
+    const struct stored_file newer = leave(d, PERSON, "undo/newer", SMALL);
+    fixture_run_for(d, MOVED_MS);
+    script_require(s, s->failed || !is_readable(d, &older), "the rebuild needs the space of old versions");
+    expect_kept(d, &newer, "although older ones could make room for the rebuild");
+    script_expect(s, s->failed || fixture_count_votes(d, 1) == 32, "the rebuild does not end");
+    fixture_end(d);
+}
+
+enum undo_neighbour { BESIDE_COMPRESSED, BESIDE_DUPLICATES, BESIDE_OWN_COPY, NEIGHBOURS };
+
+/* One disk has no space for all content. After a move, old versions take none, so the drain must still be refused. */
+static void drain_beside(struct script *s, enum undo_neighbour neighbour) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 2, .replicas = 1, .bits = 4, .disk_bytes = DISK_BYTES});
+    const struct stored_file file = store(d, PERSON, "undo/a", 52 * MIB);
+    if (neighbour == BESIDE_OWN_COPY) {
+        (void)move(d, file, "undo/b");
+        fixture_run_for(d, 4 * NOTICED_MS);
+        script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 2, false) != 0, "a drain that cannot fit is accepted");
+        fixture_end(d);
+        return;
+    }
+    remove_file(d, PERSON, file.name);
+    if (neighbour == BESIDE_COMPRESSED) {
+        set_policy(d, "small", (struct storage_policy){.compression = COMPRESSION_ZSTD});
+    }
+    store_repeats(d, "small/a", (neighbour == BESIDE_COMPRESSED ? 50 : 70) * MIB);
+    fixture_run_for(d, 4 * NOTICED_MS);
+    script_require(s, s->failed || is_readable(d, &file), "the two disks keep the old version");
+    d->stage.swarm.low_on_disk = true;
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 2, false) == 0, "old versions prevent a drain");
+    swarm_node(&d->stage.swarm, 2)->leaving = true;
+    fixture_run_for(d, MINUTE_MS);
+    script_expect(s, s->failed || fixture_count_votes(d, 1) == 16, "old versions stall a drain");
+    fixture_abandon(d);
+}
+
+void scenario_undo_drain_beside(struct script *s) {
+    for (enum undo_neighbour neighbour = 0; neighbour < NEIGHBOURS; neighbour++) {
+        drain_beside(s, neighbour);
+    }
+}
+
+enum undo_decoding { FOR_CLASS, FOR_REPLICAS, FOR_DRAIN, DECODINGS };
+
+/* The shards fill three fifths of each disk, so full copies of the old versions do not fit. */
+static void decode_with_history(struct script *s, enum undo_decoding reason) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    set_policy(d, "coded", (struct storage_policy){.storage_class = STORAGE_CODED});
+    (void)leave(d, PERSON, "coded/old", 48 * MIB);
+    const struct stored_file live = store(d, PERSON, "coded/live", 8 * MIB);
+    let_pass(d, DAY_MS);
+    d->stage.swarm.low_on_disk = true;
+    if (reason == FOR_CLASS) {
+        set_policy(d, "coded", (struct storage_policy){.storage_class = STORAGE_REPLICATED});
+    } else if (reason == FOR_REPLICAS) {
+        script_expect(s, fixture_replicas(d, 1, 1) == 0, "old versions prevent a change of the replica count");
+    } else {
+        script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 3, true) == 0, "old versions prevent a drain");
+        swarm_node(&d->stage.swarm, 3)->leaving = true;
+    }
+    fixture_run_for(d, MOVED_MS);
+    const struct user_result *status = request(d, PROGRAM, "", (struct user_request){.kind = USER_STATUS_DETAILS});
+    script_expect(s, status->coded_chunks == 0, "old versions stall the decoding for reason %d", reason);
+    expect_kept(d, &live, "after the decoding");
+    fixture_abandon(d);
+}
+
+void scenario_undo_decoding(struct script *s) {
+    for (enum undo_decoding reason = 0; reason < DECODINGS; reason++) {
+        decode_with_history(s, reason);
+    }
 }
 
 /* The node that drains leads the arc of the name, or soon hands it over. */

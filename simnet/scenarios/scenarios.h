@@ -318,6 +318,17 @@
     X(undo_rebuild, "undo-rebuild", "a rebuild or a drain fits only without the old versions")                         \
     X(undo_wrong_capacity, "undo-wrong-capacity", "I10, one node gets far too small a capacity")                       \
     X(undo_drain_to_one, "undo-drain-to-one", "a node that drains must expire the old versions that it leads")         \
+    X(undo_erase_moved, "undo-erase-moved", "the erasure of a moved file includes its earlier names")                  \
+    X(undo_bucket_deleted, "undo-bucket-deleted", "I28, the next bucket of a name has no old versions")                \
+    X(undo_tree_put_waits, "undo-tree-put-waits", "a put needs the space of a file that a file system has just lost")  \
+    X(undo_oversized_put, "undo-oversized-put", "a put is larger than the whole swarm")                                \
+    X(undo_hour_last, "undo-hour-last", "space is low, but a program's version is the newest")                         \
+    X(undo_full_verdict, "undo-full-verdict", "a disk is full of old versions that are about to expire")               \
+    X(undo_half_own_disk, "undo-half-own-disk", "I10, another program fills a disk that was half full")                \
+    X(undo_rebuild_order, "undo-rebuild-order", "a rebuild needs the space of only some old versions")                 \
+    X(undo_drain_beside, "undo-drain-beside", "a drain beside compressed, duplicate or moved files")                   \
+    X(undo_decoding, "undo-decoding", "coded files can be decoded only without the old versions")                      \
+    X(undo_mount, "undo-mount", "a file that a mount removes stays for an hour")                                       \
     X(undo_nights, "undo-nights", "a file that takes a fifth of the space is stored on 60 nights")                     \
     X(undo_upgrade, "undo-upgrade", "I16, old versions through a rolling upgrade")                                     \
     X(client_undo, "client-undo", "persons and programs rewrite files under faults")                                   \

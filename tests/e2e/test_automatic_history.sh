@@ -54,11 +54,19 @@ serve() { # COMMAND [OPTION...]: leaves its address in $address
     address=$(grep -o '127\.0\.0\.1:[0-9]*' "$command.out" | head -n 1)
 }
 
-s3() { # METHOD NAME [OPTION...]
+s3_request() { # METHOD NAME [OPTION...]
     local method=$1 name=$2
     shift 2
-    curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u "$s3_key" -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
-        -X "$method" "$@" "http://$s3_address/$name" || fail "S3: $method $name"
+    curl -sS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u "$s3_key" -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+        -X "$method" "$@" "http://$s3_address/$name"
+}
+
+s3() { # METHOD NAME [OPTION...]
+    s3_request "$@" -f || fail "S3: $1 $2"
+}
+
+is_not_empty() { # BUCKET
+    s3_request DELETE "$1" | grep -q BucketNotEmpty || fail "S3 does not refuse to delete $1"
 }
 
 # --- each command keeps the good version ----------------------------------------------------------------------------
@@ -163,6 +171,38 @@ refused 4 'rm -r --now' "a bucket with old versions stays" "$SHOAL" bucket rm qu
 must rm --now quota/file
 has "rm --now erases them, also after a plain rm" quota/file ""
 must bucket rm quota
+
+for bucket in docs sealed; do
+    write secret "$bucket/first"
+    must mv "$bucket/first" "$bucket/next"
+    must mv "$bucket/next" "$bucket/last"
+    must rm "$bucket/last"
+    must rm --now "$bucket/last"
+    has "rm --now erases a moved file under its first name" "$bucket/first" ""
+done
+write secret docs/before
+must mv docs/before docs/after/file
+must rm docs/after/file
+must rm -r --now docs/after/
+has "so does rm -r --now" docs/before ""
+
+for bucket in passed kept; do
+    must bucket create "$bucket"
+    must key allow program "$bucket" --owner
+    write secret "$bucket/file" "$bucket/other"
+    must rm "$bucket/file"
+done
+is_not_empty passed
+has "a refused deletion keeps the old versions" passed/file secret
+must rm passed/other
+s3 DELETE passed
+has "a bucket that S3 deletes leaves no old versions" passed/file ""
+must bucket set kept keep=1d
+must rm kept/other
+is_not_empty kept
+has "a chosen retention prevents the deletion" kept/file secret
+must rm -r --now kept/
+s3 DELETE kept
 
 # --- a new master key -----------------------------------------------------------------------------------------------
 

@@ -11,3 +11,23 @@ for round in 1 2 3; do
 done
 shoal 1 metrics | grep -q '^shoal_disk_refusals_total{store="chunks"} [1-9]' || fail "no chunk was refused"
 ok "the puts have waited for space"
+
+free_is() { # JQ-CONDITION
+    [ "$(status_json 2 ".members[0].usable $1")" = true ]
+}
+
+found 2 --arcs 4 --replicas 1 --capacity 200M
+expect 0 "a file system" shoal 2 bucket create tree layout=fs
+expect 0 "a put into it" put 2 "$work/file" tree/file
+expect 0 "a snapshot" shoal 2 snapshot create tree held
+wait_for 60 "the file counts as used space" free_is '< 120000000'
+expect 0 "a removal" shoal 2 rm tree/file
+! until_true 4 free_is '> 120000000' || fail "a file that a snapshot holds counts as free space"
+expect 0 "the removal of the snapshot" shoal 2 snapshot rm tree held
+wait_for 30 "the removed file counts as free space" free_is '> 120000000'
+
+truncate -s 300M "$work/image"
+refused 1 'larger than the whole swarm' "a put that can never fit" put 2 "$work/image" docs/image
+expect 0 "it has cost no old version" shoal 2 undo tree/file
+head -c 300M "$work/image" | put 2 - docs/image || fail "its zeros do not fit through a pipe"
+ok "the remedy works"

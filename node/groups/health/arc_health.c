@@ -1,6 +1,7 @@
 /* Judges the health of the locally led groups: whether their followers keep up, and whether they match the
  * placement. */
 #include "dht/domains.h"
+#include "node/groups/health/history.h"
 #include "node/groups/internal.h"
 #include "node/groups/placement/voter_plan_internal.h"
 
@@ -129,7 +130,8 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
         if (is_excused(r->groups, row->node)) {
             continue;
         }
-        if (groups_is_unfit(r->groups, row->node) || missing_chunks_at(r->groups, row->node, r->group)) {
+        const bool is_unfit = groups_is_unfit(r->groups, row->node) && !history_excuses(r->groups, row->node);
+        if (is_unfit || missing_chunks_at(r->groups, row->node, r->group)) {
             return false;
         }
         if (!current) {

@@ -5,26 +5,37 @@
 #include "crypto/minmax.h"
 #include "node/groups/internal.h"
 #include "node/groups/placement/rebuild_space.h"
+#include "node/groups/placement/recoding.h"
+#include "node/groups/placement/slots.h"
 #include "node/store/disk_budget.h"
 
 #define LONE_WINDOW_MS 300000 /* A disk that nothing confirms counts after one or two of these. */
 #define FREED_WINDOW_MS 8000  /* The chunks of an expired version are gone after one of these. */
 #define COUNTED_MS 5000       /* until the pings show a version that has ended */
 #define WAITING_MS 2000       /* for which the pings show a put that has waited */
-#define SHARE_ONE 1024
+#define STEP_MS 2000          /* between the steps by which the time falls for a move that lacks space */
+#define STEP_PERCENT 72
+#define STEPPED_MS_MIN 1000 /* The next step leads to nothing. */
+#define RESUMED_MS 30000    /* A move that pauses again within this time continues with the next step. */
+#define SHRUNK_PARTS 8      /* A disk has shrunk if it has lost one of these. */
+#define UNEVEN_PARTS 16     /* The disks may seem to hold one of these less than their files. */
+#define WHOLE_PART 1024
 #define NODE_BYTES_MAX ((uint64_t)1 << 49) /* of one report, so that the sum over all cannot overflow */
 
 static uint64_t now_ms(const struct groups *g) {
     return clock_now_ms(g->params.clock);
 }
 
-/* Returns the highest value of the present window and the one before it. */
-static uint64_t recent_max_add(struct recent_max *max, uint64_t value, uint64_t at_ms, uint64_t window_ms) {
+/* The highest value of the present window and the one before it. */
+static uint64_t recent_max_of(const struct recent_max *max) {
+    return MAX(max->present, max->earlier);
+}
+
+static void recent_max_add(struct recent_max *max, uint64_t value, uint64_t at_ms, uint64_t window_ms) {
     if (at_ms >= max->began_ms + window_ms) {
         *max = (struct recent_max){.earlier = max->present, .began_ms = at_ms};
     }
     max->present = MAX(max->present, value);
-    return MAX(max->present, max->earlier);
 }
 
 /* ---- reports ----------------------------------------------------------------------------------------------------- */
@@ -38,11 +49,36 @@ static bool has_paused_arc(const struct groups *g) {
     return false;
 }
 
-static uint64_t own_time_ms(const struct groups *g) {
+static bool has_stepped_within(const struct groups *g, uint64_t ms) {
+    return g->history.stepped_ms != 0 && now_ms(g) < g->history.stepped_ms + ms;
+}
+
+/* Lowers the time in steps, so that a move that lacks little space takes only the oldest versions. */
+static uint64_t step_down(struct groups *g, uint64_t time_ms) {
+    struct history_outlook *h = &g->history;
+    h->lowered_ms = has_stepped_within(g, RESUMED_MS) ? MIN(h->lowered_ms, time_ms) : time_ms;
+    if (!has_stepped_within(g, STEP_MS)) {
+        h->lowered_ms = h->lowered_ms < STEPPED_MS_MIN ? 0 : h->lowered_ms / 100 * STEP_PERCENT;
+        h->stepped_ms = now_ms(g);
+    }
+    return h->lowered_ms;
+}
+
+static bool move_lacks_space(const struct groups *g, uint64_t time_ms) {
+    if (time_ms < HISTORY_MS && has_paused_arc(g)) {
+        return true;
+    }
+    return recent_max_of(&g->history.most_part) > 0 && groups_recoding_lacks_space(g);
+}
+
+static uint64_t own_time_ms(struct groups *g) {
     const struct disk_space space = disk_space(g->params.disk);
     uint64_t time_ms = history_time_ms(disk_used_bytes(g->params.disk), space.usable_bytes);
-    if (groups_is_full(g, g->self) || (time_ms < HISTORY_MS && has_paused_arc(g))) {
+    if (groups_is_full(g, g->self)) {
         return 0;
+    }
+    if (move_lacks_space(g, time_ms)) {
+        time_ms = step_down(g, time_ms);
     }
     if (space.metadata_size_bytes > 0) {
         const uint64_t used_bytes = saturating_sub(space.metadata_size_bytes, space.metadata_free_bytes);
@@ -51,6 +87,14 @@ static uint64_t own_time_ms(const struct groups *g) {
         time_ms = MIN(time_ms, metadata_ms);
     }
     return time_ms;
+}
+
+static void review_own_disk(struct groups *g) {
+    const uint64_t space_bytes = disk_used_bytes(g->params.disk) + disk_space(g->params.disk).usable_bytes;
+    recent_max_add(&g->history.space_bytes, space_bytes, now_ms(g), LONE_WINDOW_MS);
+    const uint64_t earlier_bytes = recent_max_of(&g->history.space_bytes);
+    g->history.own.has_shrunk = space_bytes < earlier_bytes - earlier_bytes / SHRUNK_PARTS;
+    g->history.own.shortened_ms = HISTORY_MS - own_time_ms(g);
 }
 
 struct peer_history history_for_ping(const struct groups *g) {
@@ -65,26 +109,29 @@ struct peer_history history_for_ping(const struct groups *g) {
 struct disk_report {
     bool is_usable; /* The node is reachable, and its disk works or is full. */
     bool is_full;
-    uint64_t used_bytes;
+    uint64_t used_bytes, usable_bytes;
     struct peer_history history;
 };
 
-static struct disk_report report_from(enum disk_state disk, uint64_t used_bytes, struct peer_history history) {
+static struct disk_report report_from(enum disk_state disk, uint64_t used_bytes, uint64_t usable_bytes,
+                                      struct peer_history history) {
     return (struct disk_report){.is_usable = disk == DISK_WORKS || disk == DISK_FULL,
                                 .is_full = disk == DISK_FULL,
                                 .used_bytes = MIN(used_bytes, NODE_BYTES_MAX),
+                                .usable_bytes = MIN(usable_bytes, NODE_BYTES_MAX),
                                 .history = history};
 }
 
 static struct disk_report report_of(const struct groups *g, uint32_t node) {
     if (node == g->self) {
-        return report_from(groups_disk_state(g), disk_used_bytes(g->params.disk), history_for_ping(g));
+        return report_from(groups_disk_state(g), disk_used_bytes(g->params.disk),
+                           disk_space(g->params.disk).usable_bytes, history_for_ping(g));
     }
     const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
     if (!ping) {
         return (struct disk_report){0};
     }
-    return report_from(ping->disk, ping->used, ping->history);
+    return report_from(ping->disk, ping->used, ping->usable_bytes, ping->history);
 }
 
 static bool holds_share(const struct groups *g, const struct member *row) {
@@ -145,7 +192,7 @@ static void add_demand(const struct groups *g, const struct member *row, struct 
     const uint64_t time_ms = saturating_sub(HISTORY_MS, report.history.shortened_ms);
     demands->second_ms = MIN(demands->second_ms, MAX(time_ms, demands->fullest_ms));
     demands->fullest_ms = MIN(demands->fullest_ms, time_ms);
-    if (time_ms < demands->confirmed_ms && is_filled_by_swarm(g, row)) {
+    if (time_ms < demands->confirmed_ms && !report.history.has_shrunk && is_filled_by_swarm(g, row)) {
         demands->confirmed_ms = time_ms;
     }
 }
@@ -165,9 +212,10 @@ static uint64_t find_time_ms(struct groups *g) {
     }
     if (!g->history.has_begun) {
         g->history.has_begun = true;
-        g->history.lone = (struct recent_max){.earlier = HISTORY_MS, .began_ms = now_ms(g)};
+        g->history.lone_ms = (struct recent_max){.earlier = HISTORY_MS, .began_ms = now_ms(g)};
     }
-    const uint64_t lasting_ms = recent_max_add(&g->history.lone, demands.fullest_ms, now_ms(g), LONE_WINDOW_MS);
+    recent_max_add(&g->history.lone_ms, demands.fullest_ms, now_ms(g), LONE_WINDOW_MS);
+    const uint64_t lasting_ms = recent_max_of(&g->history.lone_ms);
     const bool is_alone = members_count(g->members) == 1;
     if (is_alone || (demands.has_waiting_put && needs_every_disk(g, &demands))) {
         return demands.fullest_ms;
@@ -200,27 +248,65 @@ static uint64_t measure_arc_bytes(const struct groups *g) {
 }
 
 /* Versions share chunks, as after a move, so old ones free at most the space that the other files do not explain. */
-static uint64_t measure_share(const struct groups *g, uint64_t yielding_bytes, uint64_t kept_bytes) {
-    if (yielding_bytes == 0) {
-        return 0;
-    }
+static uint64_t least_freed_bytes(const struct history_sums *sums, uint64_t used_bytes) {
+    const uint64_t unheld_bytes = saturating_sub(sums->yielding_bytes, sums->held_bytes);
+    return MIN(unheld_bytes, saturating_sub(used_bytes, sums->kept_bytes + sums->held_bytes));
+}
+
+/* Files that are larger than the used space have duplicates, and so may take any part of it. */
+static uint64_t most_freed_bytes(const struct history_sums *sums, uint64_t used_bytes) {
+    const bool has_duplicates = sums->least_bytes > used_bytes + used_bytes / UNEVEN_PARTS;
+    return MIN(sums->yielding_bytes, has_duplicates ? used_bytes : saturating_sub(used_bytes, sums->least_bytes));
+}
+
+static struct history_sums sums_of_mean_arc(const struct groups *g, uint64_t *ret_yielding_bytes) {
     const uint32_t arcs = g->count - 1;
-    const uint64_t arc_bytes = measure_arc_bytes(g);
-    const uint64_t freed_bytes = MIN(yielding_bytes / arcs, saturating_sub(arc_bytes, kept_bytes / arcs));
-    return freed_bytes / (arc_bytes / SHARE_ONE + 1);
+    struct history_sums all = {0};
+    for (size_t i = 0; i < members_count(g->members); i++) {
+        const struct disk_report report = report_of(g, members_at(g->members, i)->node);
+        history_sums_add(&all, &report.history.sums);
+    }
+    *ret_yielding_bytes = all.yielding_bytes;
+    return (struct history_sums){.yielding_bytes = all.yielding_bytes / arcs,
+                                 .coded_bytes = all.coded_bytes / arcs,
+                                 .held_bytes = all.held_bytes / arcs,
+                                 .kept_bytes = all.kept_bytes / arcs,
+                                 .least_bytes = all.least_bytes / arcs};
 }
 
 /* The counts fall before the disks show the space, and dip while arcs change their leaders. */
 static void review_space(struct groups *g) {
-    uint64_t yielding_bytes = 0, kept_bytes = 0;
-    for (size_t i = 0; i < members_count(g->members); i++) {
-        const struct peer_history history = report_of(g, members_at(g->members, i)->node).history;
-        yielding_bytes += MIN(history.yielding_bytes, NODE_BYTES_MAX);
-        kept_bytes += MIN(history.kept_bytes, NODE_BYTES_MAX);
+    struct history_outlook *h = &g->history;
+    uint64_t yielding_bytes;
+    const struct history_sums arc = sums_of_mean_arc(g, &yielding_bytes);
+    const uint64_t arc_bytes = yielding_bytes > 0 ? measure_arc_bytes(g) : 0;
+    const uint64_t most_bytes = most_freed_bytes(&arc, arc_bytes), unit_bytes = arc_bytes / WHOLE_PART + 1;
+    if (yielding_bytes > recent_max_of(&h->yielding_bytes)) {
+        h->grew_ms = now_ms(g);
     }
-    const uint64_t share = measure_share(g, yielding_bytes, kept_bytes);
-    g->history.share = recent_max_add(&g->history.shares, share, now_ms(g), FREED_WINDOW_MS);
-    g->history.yielding_bytes = recent_max_add(&g->history.yields, yielding_bytes, now_ms(g), FREED_WINDOW_MS);
+    recent_max_add(&h->yielding_bytes, yielding_bytes, now_ms(g), FREED_WINDOW_MS);
+    recent_max_add(&h->least_part, least_freed_bytes(&arc, arc_bytes) / unit_bytes, now_ms(g), FREED_WINDOW_MS);
+    recent_max_add(&h->most_part, most_bytes / unit_bytes, now_ms(g), FREED_WINDOW_MS);
+    h->coded_bytes = MIN(arc.coded_bytes, most_bytes * groups_placed_k(g, GROUPS_ROOT + 1));
+}
+
+/* An upper bound of the bytes that one copy of all files can have. Nodes that are too small take fewer arcs. */
+static uint64_t measure_swarm_bytes(const struct groups *g) {
+    const uint32_t *nodes = NULL;
+    uint64_t all_bytes = 0, largest_bytes = 0;
+    uint32_t holders = 0;
+    for (size_t i = 0; i < members_count(g->members); i++) {
+        const struct member *row = members_at(g->members, i);
+        if (holds_share(g, row)) {
+            const uint64_t bytes =
+                MIN(saturating_sub(row->capacity, disk_budget_reserve(row->capacity)), NODE_BYTES_MAX);
+            all_bytes += bytes;
+            largest_bytes = MAX(largest_bytes, bytes);
+            holders++;
+        }
+    }
+    const uint32_t copies = MIN(groups_placed(g, GROUPS_ROOT + 1, &nodes), holders);
+    return copies > 0 ? MAX(all_bytes / copies, largest_bytes) : UINT64_MAX;
 }
 
 /* ---- public functions -------------------------------------------------------------------------------------------- */
@@ -230,7 +316,7 @@ void history_review(struct groups *g) {
         return;
     }
     const uint64_t before_ms = g->history.shortened_ms;
-    g->history.own.shortened_ms = HISTORY_MS - own_time_ms(g);
+    review_own_disk(g);
     g->history.shortened_ms = HISTORY_MS - find_time_ms(g);
     review_space(g);
     if (g->history.shortened_ms > before_ms) {
@@ -246,35 +332,76 @@ bool history_is_scarce(const struct groups *g) {
     return HISTORY_MS - g->history.shortened_ms < HISTORY_HOUR_MS;
 }
 
+/* Older history goes first. */
 bool history_drops_undo(const struct groups *g) {
+    if (groups_has_feature(g, FEATURE_HISTORY) && !history_is_scarce(g)) {
+        return false;
+    }
     return g->history.shortened_ms == HISTORY_MS || groups_free_space_low(g);
 }
 
 uint64_t history_yielding_part(const struct groups *g, uint64_t used_bytes) {
-    return used_bytes / SHARE_ONE * g->history.share;
+    return used_bytes / WHOLE_PART * recent_max_of(&g->history.most_part);
 }
 
-bool history_relieves_self(const struct groups *g) {
-    const uint64_t used_bytes = disk_used_bytes(g->params.disk), freed_bytes = history_yielding_part(g, used_bytes);
-    const bool is_reported = g->history.own.shortened_ms == HISTORY_MS; /* Otherwise the next review decides. */
+uint64_t history_free_part(const struct groups *g, uint64_t used_bytes) {
+    return used_bytes / WHOLE_PART * recent_max_of(&g->history.least_part);
+}
+
+uint64_t history_coded_bytes(const struct groups *g) {
+    return g->history.coded_bytes;
+}
+
+bool history_relieves(const struct groups *g, uint32_t node) {
+    const struct disk_report report = report_of(g, node);
+    const uint64_t freed_bytes = history_yielding_part(g, report.used_bytes);
+    const bool is_reported = report.history.shortened_ms == HISTORY_MS; /* Otherwise a later review decides. */
     if (freed_bytes == 0 || (is_reported && !history_is_scarce(g))) {
         return false;
     }
-    const uint64_t usable_bytes = disk_space(g->params.disk).usable_bytes + freed_bytes;
-    return rebuild_space_of(used_bytes - freed_bytes, usable_bytes) >= rebuild_space_margin(g);
+    const uint64_t space_bytes = rebuild_space_of(report.used_bytes - freed_bytes, report.usable_bytes + freed_bytes);
+    return space_bytes >= rebuild_space_margin_of(report.used_bytes);
 }
 
-bool history_await_space(struct groups *g, uint64_t size) {
-    if (g->history.yielding_bytes < size && now_ms(g) >= g->history.uncounted_until_ms) {
+bool history_excuses(const struct groups *g, uint32_t node) {
+    return groups_is_full(g, node) && history_relieves(g, node);
+}
+
+bool history_is_giving_way(const struct groups *g) {
+    return has_stepped_within(g, 2 * (uint64_t)STEP_MS) && recent_max_of(&g->history.most_part) > 0 &&
+           g->history.lowered_ms > 0;
+}
+
+bool history_may_free(const struct groups *g, uint64_t size) {
+    return recent_max_of(&g->history.yielding_bytes) >= size || now_ms(g) < g->history.uncounted_until_ms;
+}
+
+uint64_t history_grew_ms(const struct groups *g) {
+    return g->history.grew_ms;
+}
+
+void history_note_waiting_put(struct groups *g) {
+    g->history.waits_until_ms = now_ms(g) + WAITING_MS;
+}
+
+bool history_is_wasted_on(const struct groups *g, uint64_t size, bool is_coded) {
+    if (!history_may_free(g, 1) || !g->members || !g->placement) {
         return false;
     }
-    g->history.waits_until_ms = now_ms(g) + WAITING_MS;
-    return true;
+    const uint8_t k = is_coded ? groups_placed_k(g, GROUPS_ROOT + 1) : 0;
+    return size / MAX(k, 1) > measure_swarm_bytes(g);
 }
 
-void history_set_counts(struct groups *g, uint64_t yielding_bytes, uint64_t kept_bytes) {
-    g->history.own.yielding_bytes = yielding_bytes;
-    g->history.own.kept_bytes = kept_bytes;
+void history_set_sums(struct groups *g, const struct history_sums *sums) {
+    g->history.own.sums = *sums;
+}
+
+void history_sums_add(struct history_sums *to, const struct history_sums *sums) {
+    to->yielding_bytes += MIN(sums->yielding_bytes, NODE_BYTES_MAX);
+    to->coded_bytes += MIN(sums->coded_bytes, NODE_BYTES_MAX);
+    to->held_bytes += MIN(sums->held_bytes, NODE_BYTES_MAX);
+    to->kept_bytes += MIN(sums->kept_bytes, NODE_BYTES_MAX);
+    to->least_bytes += MIN(sums->least_bytes, NODE_BYTES_MAX);
 }
 
 void history_note_ended(struct groups *g) {

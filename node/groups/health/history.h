@@ -13,15 +13,28 @@ bool history_is_scarce(const struct groups *g);        /* Whether the time is be
 /* Whether space is too low for the versions that programs have ended in buckets with automatic retention. */
 bool history_drops_undo(const struct groups *g);
 
-/* The estimated part of a node's used bytes that such buckets hold for old versions. */
+/* The most and the least of a node's used bytes that the expiry of all such versions would free. A refusal or a warning
+ * uses the first, and a promise of free space the second. */
 uint64_t history_yielding_part(const struct groups *g, uint64_t used_bytes);
-/* For a node that lacks space: whether old versions are about to expire, and it will have ample space afterwards. */
-bool history_relieves_self(const struct groups *g);
-/* Whether old versions may soon free `size` bytes. If so, other nodes learn that a put is waiting. */
-bool history_await_space(struct groups *g, uint64_t size);
+uint64_t history_free_part(const struct groups *g, uint64_t used_bytes);
+uint64_t history_coded_bytes(const struct groups *g); /* The most coded content that this expiry takes from an arc. */
 
-/* Sets the sums of struct peer_history for the arcs that this node leads. */
-void history_set_counts(struct groups *g, uint64_t yielding_bytes, uint64_t kept_bytes);
+/* For a node that lacks space: whether old versions are about to expire, and it will have ample space afterwards. */
+bool history_relieves(const struct groups *g, uint32_t node);
+/* Whether the node's disk is full, but only until then. Puts wait for it, so the status does not show it. */
+bool history_excuses(const struct groups *g, uint32_t node);
+/* Whether this node is shortening the time for a rebuild or a change of code, and some of it is left. */
+bool history_is_giving_way(const struct groups *g);
+
+bool history_may_free(const struct groups *g, uint64_t size); /* Whether old versions may soon free `size` bytes. */
+uint64_t history_grew_ms(const struct groups *g);             /* When the sum of old versions last rose. */
+void history_note_waiting_put(struct groups *g);              /* The pings show that for a short time. */
+/* Whether a file is larger than the whole swarm, so that an attempt to store it would only expire old versions. */
+bool history_is_wasted_on(const struct groups *g, uint64_t size, bool is_coded);
+
+/* Sets the sums for the arcs that this node leads. */
+void history_set_sums(struct groups *g, const struct history_sums *sums);
+void history_sums_add(struct history_sums *to, const struct history_sums *sums);
 /* Notes that a version has just ended, which those sums may not show yet. */
 void history_note_ended(struct groups *g);
 

@@ -14,6 +14,7 @@ bool rebuild_space_allows(const struct groups *g, uint32_t group, uint64_t size)
 /* The same with a margin, so that a rebuild that has paused does not resume for every removed file. */
 bool rebuild_space_is_ample(const struct groups *g, uint32_t group);
 uint64_t rebuild_space_margin(const struct groups *g); /* In bytes. */
+uint64_t rebuild_space_margin_of(uint64_t used_bytes); /* The same for any node. */
 /* Whether another node's last ping shows less than that margin, so that its arriving replicas may have paused. */
 bool rebuild_space_is_short_at(const struct groups *g, uint32_t node);
 

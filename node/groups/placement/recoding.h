@@ -21,5 +21,7 @@ bool groups_recoding_poll(struct groups *g, uint32_t group, uint64_t *ret_bytes)
 bool groups_has_outdated_marks(const struct groups *g, uint32_t group);
 /* The node for whose lack of space all recoding that this node sees is paused, or 0. */
 uint32_t groups_recoding_obstacle(const struct groups *g);
+/* Whether there is such a node, or a local arc lacks the space to be decoded as a whole. */
+bool groups_recoding_lacks_space(const struct groups *g);
 
 #endif

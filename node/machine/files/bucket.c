@@ -226,6 +226,27 @@ static int change_record(const struct bucket_change *change, struct bucket_value
     return bucket_kind_refusal(&bucket->kind, BUCKET_OP_EXIST);
 }
 
+/* A chosen retention is obeyed, except in a file system, whose deletion has always ended its old versions. */
+static int erase_undo(struct apply_context *context, const struct command *command, struct bucket_partition *partition,
+                      struct command_result *result) {
+    struct bucket_value deleted = partition->value;
+    result->status = change_record(&command->u.bucket.change, &deleted);
+    const bool may_erase = bucket_is_automatic(&partition->value.settings) || partition->value.kind.layout == LAYOUT_FS;
+    if (result->status != 0 || !may_erase || context->phase != APPLY_STANDALONE) {
+        return 0;
+    }
+    TRY(machine_old_versions_erase(context, partition, &result->must_repeat));
+    return machine_partition_put(context, partition);
+}
+
+/* The next owner of the name must not find old versions (I28). */
+static int check_no_undo(struct apply_context *context, const struct bucket_partition *partition, int *ret_status) {
+    bool exist;
+    TRY(machine_old_versions_exist(context, partition, &exist));
+    *ret_status = exist ? ERR_IN_USE : 0;
+    return 0;
+}
+
 /* The claim keeps the partition unchanged between the two phases, so a prepared change cannot be refused later. */
 static int bucket_change(struct apply_context *context, const struct command *command, struct command_result *result) {
     const struct name *name = &command->u.bucket.bucket;
@@ -233,7 +254,13 @@ static int bucket_change(struct apply_context *context, const struct command *co
     CHECK(command->kind == COMMAND_BUCKET_CHANGE);
     TRY(machine_partition_get(context, name->bucket, name->bucket_size, command->u.bucket.partition, &partition));
     result->created_ms = partition.value.record.created_ms;
+    if (command->u.bucket.undo == DELETION_ERASES_UNDO) {
+        return erase_undo(context, command, &partition, result);
+    }
     result->status = change_record(&command->u.bucket.change, &partition.value);
+    if (result->status == 0 && command->u.bucket.undo == DELETION_NEEDS_NO_UNDO) {
+        TRY(check_no_undo(context, &partition, &result->status));
+    }
     if (result->status == 0) {
         TRY(fs_layout_check(context, command, &partition, result));
     }
@@ -275,7 +302,8 @@ int machine_bucket(struct txn *txn, const struct query *query, struct page *page
         return 0;
     }
     if (kind.layout == LAYOUT_FS) {
-        page_put_fs_bucket(page, (struct slice){(const uint8_t *)query->name.bucket, query->name.bucket_size}, value);
+        page_put_fs_bucket(page, (struct slice){(const uint8_t *)query->name.bucket, query->name.bucket_size}, value,
+                           false);
         return 0;
     }
     return add_bucket(page, row_key_slice(&key), value);
@@ -289,6 +317,20 @@ static int skip_feeds(struct txn *txn, const struct machine_arc *arc, int rc, st
     }
     feed_key_behind(arc, &behind);
     return txn_seek(txn, TABLE_BUCKETS, row_key_slice(&behind), key, value);
+}
+
+static int add_listed_bucket(struct txn *txn, const struct query *query, struct slice key, struct slice value,
+                             struct page *page) {
+    const size_t name_at = sizeof(uint64_t) + 1;
+    bool has_snapshots = false;
+    if (query->u.buckets.finds_snapshots) {
+        TRY(fs_has_snapshots(txn, key, &has_snapshots));
+    }
+    if (!has_snapshots) {
+        return add_bucket(page, key, value);
+    }
+    page_put_fs_bucket(page, (struct slice){key.bytes + name_at, key.size - name_at}, value, true);
+    return 0;
 }
 
 int machine_buckets(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page) {
@@ -310,7 +352,7 @@ int machine_buckets(struct txn *txn, const struct machine_arc *arc, const struct
         if (!is_in_arc || !page_has_space(page)) {
             return 0;
         }
-        TRY(add_bucket(page, key, value));
+        TRY(add_listed_bucket(txn, query, key, value, page));
         rc = txn_next(txn, TABLE_BUCKETS, key, &key, &value);
     }
 }
@@ -327,6 +369,9 @@ static const struct field change_fields[] = {F_OWN(struct command, u.bucket.buck
                                              F_RANGE(struct command, u.bucket.partition, 0, NAME_PARTITIONS - 1),
                                              F_STRUCT(struct command, u.bucket.change, bucket_change_schema)};
 
+static const struct command_optional change_later_fields[] = {
+    {F_RANGE(struct command, u.bucket.undo, 0, DELETION_ERASES_UNDO), NULL}, COMMAND_LATER_END};
+
 static bool storage_valid(const struct command *command) {
     return command->u.bucket.storage.changed_ms != 0;
 }
@@ -336,6 +381,9 @@ static bool change_valid(const struct command *command) {
     const bool creates = change->action == BUCKET_CREATE;
     const bool is_flat = change->kind.layout == LAYOUT_FLAT;
     if (change->record.created_ms == 0 || !bucket_record_valid(&change->record)) {
+        return false;
+    }
+    if (command->u.bucket.undo != DELETION_IGNORES_UNDO && change->action != BUCKET_DELETE) {
         return false;
     }
     if (bucket_key_id_is_set(change->kind.key_id)) {
@@ -361,6 +409,6 @@ static bool set_belongs(const struct machine_arc *arc, const struct command *com
 const struct command_row command_bucket_set = {COMMAND_FIELDS(set_fields), .belongs = set_belongs, .apply = bucket_set};
 const struct command_row command_bucket_storage = {COMMAND_FIELDS(storage_fields), .valid = storage_valid,
                                                    .belongs = set_belongs, .apply = bucket_storage};
-const struct command_row command_bucket_change = {COMMAND_FIELDS(change_fields),   .valid = change_valid,
-                                                  .belongs = set_belongs,          .apply = bucket_change,
-                                                  .adds_bytes = change_adds_bytes, .claims = claim_change};
+const struct command_row command_bucket_change = {
+    COMMAND_FIELDS(change_fields), .later = change_later_fields,    .valid = change_valid, .belongs = set_belongs,
+    .apply = bucket_change,        .adds_bytes = change_adds_bytes, .claims = claim_change};

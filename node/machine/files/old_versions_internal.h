@@ -26,6 +26,8 @@ uint64_t old_version_expires_ms(const struct expiry_rules *rules, struct undo_ve
  */
 uint32_t thinning_choose(const uint64_t ended_ms[BUCKET_VERSIONS_MAX]);
 
+/* Reads whether the row with this key is history. It is not after an error. */
+int old_version_read_flag(struct txn *txn, const struct row_key *key, bool *ret_is_history);
 /* Recovers the full name from a row. Returns 0 or ERR_CORRUPT. */
 int old_version_name_of(struct slice key, struct slice value, struct name *out);
 

@@ -85,13 +85,18 @@ static int skip_retained(struct old_versions_walk *walk, struct slice *key) {
     return ignore_not_found(rc);
 }
 
-static int read_history_flag(struct old_versions_walk *walk) {
+int old_version_read_flag(struct txn *txn, const struct row_key *key, bool *ret_is_history) {
     struct name_head head;
     struct slice value;
+    const int rc = name_head_get(txn, TABLE_OLD_VERSIONS, row_key_slice(key), &value, &head);
+    *ret_is_history = rc == 0 && head.is_history;
+    return rc;
+}
+
+static int read_head(struct old_versions_walk *walk) {
     txn_prefer_heads(walk->txn, true);
-    const int rc = name_head_get(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(&walk->key), &value, &head);
+    const int rc = old_version_read_flag(walk->txn, &walk->key, &walk->version.is_history);
     txn_prefer_heads(walk->txn, false);
-    walk->version.is_history = rc == 0 && head.is_history;
     txn_forget(walk->txn);
     if (walk->lenient && (rc == ERR_DAMAGED || rc == ERR_CORRUPT)) {
         return 0;
@@ -122,7 +127,7 @@ static int move_to(struct old_versions_walk *walk, struct slice key) {
     TRY(read_settings(walk, (struct slice){walk->key.bytes, partition}));
     const bool is_undo = !old_version_key_is_retained(row_key_slice(&walk->key));
     if (is_undo && bucket_is_automatic(&walk->rules.settings)) {
-        TRY(read_history_flag(walk));
+        TRY(read_head(walk));
     }
     walk->over = is_undo && old_version_is_expired(&walk->rules, walk->version);
     return 0;

@@ -61,7 +61,10 @@ int machine_old_versions_forget(struct apply_context *context, const struct name
     /* A corrupt row is deleted too, but its size is unknown, so the partition's counts may now be wrong. */
     if (rc != 0) {
         partition->unsure = true;
-    } else if (!head.is_inline) {
+        return apply_del_row(context, TABLE_OLD_VERSIONS, key);
+    }
+    machine_origin_note(context, &head);
+    if (!head.is_inline) {
         TRY(machine_outbox_add(context, name, &head.version, head.chunks));
     }
     return apply_del_row(context, TABLE_OLD_VERSIONS, key);
@@ -69,11 +72,7 @@ int machine_old_versions_forget(struct apply_context *context, const struct name
 
 /* A corrupt row that no replica can repair is no history, so it goes with the next version of its name. */
 static int read_history_flag(struct apply_context *context, const struct row_key *key, bool *ret_is_history) {
-    struct name_head head;
-    struct slice value;
-    const int rc = name_head_get(context->txn, TABLE_OLD_VERSIONS, row_key_slice(key), &value, &head);
-    *ret_is_history = rc == 0 && head.is_history;
-    return apply_ignore_corruption(context, rc);
+    return apply_ignore_corruption(context, old_version_read_flag(context->txn, key, ret_is_history));
 }
 
 /* Options for deleting the expired undo versions of a name. */
@@ -295,6 +294,59 @@ int machine_old_versions_add(struct apply_context *context, const struct name *n
         TRY(machine_old_versions_announce(context, expires_ms));
         return apply_name_effect(context, name);
     }
+    return 0;
+}
+
+/* ---- the deletion of a bucket ---- */
+
+static int first_of_partition(struct apply_context *context, const struct bucket_partition *partition,
+                              struct row_key *out) {
+    struct slice key = {0};
+    TRY(txn_seek(context->txn, TABLE_OLD_VERSIONS, row_key_slice(&partition->key), &key, NULL));
+    if (!slice_starts(key, row_key_slice(&partition->key))) {
+        return ERR_NOT_FOUND;
+    }
+    row_key_set(out, key);
+    return 0;
+}
+
+int machine_old_versions_exist(struct apply_context *context, const struct bucket_partition *partition,
+                               bool *ret_exist) {
+    struct row_key key;
+    const int rc = first_of_partition(context, partition, &key);
+    *ret_exist = rc == 0;
+    return ignore_not_found(rc);
+}
+
+static int erase_row(struct apply_context *context, const struct row_key *key, struct bucket_partition *partition,
+                     size_t *bytes) {
+    struct name name;
+    struct slice value;
+    int rc = apply_get_row(context, TABLE_OLD_VERSIONS, key, &value);
+    if (rc == 0) {
+        *bytes += value.size;
+        rc = old_version_name_of(row_key_slice(key), value, &name);
+    }
+    if (rc == 0) {
+        return machine_old_versions_forget(context, &name, key, partition);
+    }
+    TRY(apply_ignore_corruption(context, rc));
+    partition->unsure = true;
+    return apply_del_row(context, TABLE_OLD_VERSIONS, key);
+}
+
+int machine_old_versions_erase(struct apply_context *context, struct bucket_partition *partition, bool *ret_more) {
+    size_t bytes = 0;
+    *ret_more = false;
+    for (uint32_t erased = 0; erased < MACHINE_EFFECTS_COMMAND_MAX && bytes < UNDO_BYTES_MAX; erased++) {
+        struct row_key key;
+        const int rc = first_of_partition(context, partition, &key);
+        if (rc != 0 || old_version_key_is_retained(row_key_slice(&key))) {
+            return ignore_not_found(rc);
+        }
+        TRY(erase_row(context, &key, partition, &bytes));
+    }
+    *ret_more = true;
     return 0;
 }
 

@@ -11,6 +11,24 @@ int fs_holds_reference(struct txn *txn, const struct name *name, const struct ve
     return row_exists(txn, TABLE_FS_IN_HARD, &key, ret_holds);
 }
 
+int fs_has_snapshots(struct txn *txn, struct slice partition, bool *ret_has) {
+    const size_t name_at = sizeof(uint64_t) + 1;
+    const struct fs_request request = {0};
+    struct fs_tree tree;
+    struct name name;
+    *ret_has = false;
+    if (fs_name_of((const char *)partition.bytes + name_at, partition.size - name_at, &name) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (name_position(&name) != get_u64(partition.bytes)) {
+        return 0;
+    }
+    const int rc = fs_tree_init(&tree, txn, &name, &request);
+    *ret_has = rc == 0 && tree.head.newest_snapshot != 0;
+    fs_tree_release(&tree);
+    return rc;
+}
+
 /* Returns false if another partition holds the tree. */
 static bool tree_name(const struct command *command, struct name *out) {
     const struct name *bucket = &command->u.bucket.bucket;

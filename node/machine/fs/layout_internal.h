@@ -9,6 +9,8 @@
 int fs_layout_check(struct apply_context *context, const struct command *command,
                     const struct bucket_partition *partition, struct command_result *result);
 int fs_layout_apply(struct apply_context *context, const struct command *command, struct bucket_partition *partition);
+/* Whether this partition holds a tree that has snapshots. */
+int fs_has_snapshots(struct txn *txn, struct slice partition, bool *ret_has);
 /* Whether a block uses the reference with this id. */
 int fs_holds_reference(struct txn *txn, const struct name *name, const struct version *id, bool *ret_holds);
 

@@ -32,6 +32,9 @@ int fs_orphan_add(struct fs_tree *tree, struct fs_inode *inode, uint64_t directo
     inode->orphaned_ms = tree->context->stamp_ms | (tree->keeps_history ? OF_HISTORY : 0);
     orphan_key(tree, inode, &key);
     TRY(fs_old_add(tree, inode, directory, name, &old));
+    if (tree->keeps_history && inode->stored > 0) { /* A put through another replica's node then waits for the space. */
+        TRY(machine_old_versions_announce(tree->context, tree->context->stamp_ms + HISTORY_MS));
+    }
     if (old.size > 0) {
         orphan.old = (struct space_bytes){old.bytes + tree->base.size + 1, old.size - tree->base.size - 1};
     }

@@ -7,6 +7,7 @@
 #include "crypto/majority.h"
 #include "crypto/minmax.h"
 #include "node/base/stall_cause.h"
+#include "node/groups/health/history.h"
 #include "node/swarm/join/nat_internal.h"
 
 #define TOLERANT_VOTERS 3 /* the smallest number whose quorum survives the loss of one */
@@ -216,8 +217,9 @@ static void count_present(const struct roster *r, const struct facts *facts, str
     for (size_t i = 0; i < members_count(r->members); i++) {
         const uint32_t node = members_at(r->members, i)->node;
         const bool is_passive = facts_find(facts, FACT_UNCONFIRMED, node) || facts_find(facts, FACT_LOST_WRITES, node);
+        const bool takes_writes = has_disk(r, node, DISK_WORKS) || history_excuses(r->params.groups, node);
         if (node <= MEMBERS_MAX) {
-            out->works[node] = has_disk(r, node, DISK_WORKS) && !is_passive && !facts_find(facts, FACT_STALLED, node);
+            out->works[node] = takes_writes && !is_passive && !facts_find(facts, FACT_STALLED, node);
             out->runs[node] = !is_passive && (node == r->swarm.self || peers_alive(r->params.peers, node));
         }
     }

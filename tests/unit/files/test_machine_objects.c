@@ -111,7 +111,7 @@ TEST(an_object_needs_its_bucket, world_setup, world_teardown) {
     assert_int_equal(apply(w, put_object(2)), 0);
 }
 
-TEST(undo_versions_are_invisible_and_do_not_block_a_deletion, world_setup, world_teardown) {
+TEST(undo_versions_are_invisible_and_do_not_block_a_deletion_of_protocol_15, world_setup, world_teardown) {
     struct world *w = *state;
     struct name_row row;
     create(w, VERSIONING_OFF, false);
@@ -124,6 +124,28 @@ TEST(undo_versions_are_invisible_and_do_not_block_a_deletion, world_setup, world
     assert_int_equal(apply(w, rm_object(numbered(1))), ERR_NOT_FOUND);
     assert_int_equal(apply(w, change(BUCKET_DELETE, (struct bucket_record){0})), 0);
     assert_int_equal(apply(w, put_object(2)), ERR_NO_BUCKET);
+}
+
+static struct command deletion(enum deletion_undo undo) {
+    struct command c = change(BUCKET_DELETE, (struct bucket_record){0});
+    c.u.bucket.undo = (uint8_t)undo;
+    return c;
+}
+
+TEST(a_deletion_erases_undo_versions_only_in_an_empty_bucket, world_setup, world_teardown) {
+    struct world *w = *state;
+    create(w, VERSIONING_OFF, false);
+    assert_int_equal(apply(w, put_object(1)), 0);
+    assert_int_equal(apply(w, put_object(2)), 0);
+    assert_int_equal(apply(w, deletion(DELETION_ERASES_UNDO)), ERR_IN_USE);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
+    assert_int_equal(apply(w, rm_object(VERSION_NULL)), 0);
+    assert_int_equal(apply(w, deletion(DELETION_NEEDS_NO_UNDO)), ERR_IN_USE);
+    assert_int_equal(apply(w, deletion(DELETION_ERASES_UNDO)), 0);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 0);
+    assert_int_equal(world_rows(w, TABLE_OUTBOX), 2);
+    assert_int_equal(apply(w, deletion(DELETION_NEEDS_NO_UNDO)), 0);
+    assert_int_equal(world_rows(w, TABLE_BUCKETS), 0);
 }
 
 TEST(a_marker_blocks_a_deletion, world_setup, world_teardown) {

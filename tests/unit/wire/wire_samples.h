@@ -534,7 +534,7 @@ static inline void clear_history_of_row(enum client_kind kind, void *row) {
 }
 
 static inline void sample_history(struct samples *s) {
-    const struct peer_history history = {HISTORY_MS, 1 << 20, 1 << 30, true};
+    const struct peer_history history = {HISTORY_MS, {1 << 20, 1 << 10, 1 << 9, 1 << 30, 1 << 29}, true, true};
     const struct client_entry entry = {.name = {"a", 1}, .ended_ms = 5, .is_history = true};
     const struct client_bucket bucket = {.name = {"b", 1}, .drops_undo = true, .has_history = true, .history_ms = 7};
     peer_ping_frame(&(const struct peer_ping){.history = history}, &s->buf);
