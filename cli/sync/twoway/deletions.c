@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cli/tree/plan/accident.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/sync/twoway/merge_internal.h"
 #include "crypto/check.h"
@@ -220,24 +219,15 @@ static bool takes_all(const struct judgement *j) {
     return j->left == 0 && (j->confirmed == 0 || j->merge->confirmed->left > 0);
 }
 
-/* Temporary files come and go, and a move is no loss. So both the losses and the shrinking of the tree must be large.
- */
-static bool is_accident(const struct judgement *j, struct loss_memory *memory, uint64_t now_ms) {
-    const struct merge_options *options = &j->merge->options;
-    const uint64_t old_left = j->left - MIN(j->left, saturating_sub(j->created, j->moves));
-    if (memory->since_ms == 0 || now_ms - memory->since_ms >= ACCIDENT_MEMORY_MS ||
-        (memory->was_held && j->held == 0)) {
-        *memory = (struct loss_memory){.since_ms = now_ms};
-    }
-    memory->peak = MAX(memory->peak, old_left + j->counted_losses);
-    memory->lost += j->counted_losses;
-    const uint64_t lost = MIN(memory->lost, memory->peak - old_left);
-    if (j->losses == 0) {
-        return false;
-    }
-    const bool are_most = j->counted_losses > 0 && takes_most(j, lost, old_left);
-    const bool judges_share = options->holds || options->allows_empty;
-    return takes_all(j) || (judges_share && are_most);
+static uint64_t old_files_left(const struct judgement *j) {
+    return saturating_sub(j->left, saturating_sub(j->created, j->moves));
+}
+
+static bool is_accident(const void *ctx, uint64_t lost_earlier) {
+    const struct judgement *j = ctx;
+    const bool judges_share = j->merge->options.holds || j->merge->options.allows_empty;
+    const bool are_most = j->counted_losses > 0 && takes_most(j, j->counted_losses + lost_earlier, old_files_left(j));
+    return j->losses > 0 && (takes_all(j) || (judges_share && are_most));
 }
 
 /* The bulk may bring moved files or new ones, so only its end shows whether these losses are an accident. */
@@ -308,7 +298,12 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
     }
 
     const bool waits = must_await_bulk(j, busy_sizes);
-    const bool seems_accident = !waits && is_accident(j, memory, now_ms);
+    const struct loss_part part = {j->counted_losses, old_files_left(j)};
+    if (j->held == 0) {
+        memory->held_until_ms = 0;
+    }
+    const bool seems_accident = !waits && accident_judge(memory, part, is_accident, j, now_ms);
+    accident_note_pause(memory, now_ms);
     if (m->options.allows_empty) {
         m->is_confirming[step_target(j->step)] = j->ends_hold || (seems_accident && m->options.is_decision);
         m->left = j->left;
@@ -317,7 +312,6 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
     if (!waits && !seems_accident) {
         return;
     }
-    memory->was_held |= seems_accident;
     j->losses = 0;
     for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
         if (d->is_moved || d->is_confirmed || d->item->step != j->step) {

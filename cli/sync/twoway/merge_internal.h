@@ -6,6 +6,7 @@
 #ifndef SHOAL_TWOWAY_MERGE_H
 #define SHOAL_TWOWAY_MERGE_H
 
+#include "cli/tree/plan/accident.h"
 #include "cli/tree/plan/filter.h"
 #include "cli/tree/plan/key_set.h"
 #include "cli/tree/plan/scope.h"
@@ -85,12 +86,6 @@ struct merge_item {
     /* Of a directory, from the steps below it: */
     bool is_needed, is_pinned, has_ignored, awaits, holds, loses_stored, has_content;
     bool blocks[SIDES]; /* nothing can be written into it there */
-};
-
-/* What a watcher remembers of recent deletions, so that a slow `rm -r` counts as one. */
-struct loss_memory {
-    uint64_t peak, lost, since_ms;
-    bool was_held;
 };
 
 /* The record of a folder; see confirmed.c. */

@@ -322,7 +322,10 @@ int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks, struct two_w
     return exit_code;
 }
 
-const char *two_way_rest(struct two_way *sync) {
+const char *two_way_rest(struct two_way *sync, bool has_leftovers) {
+    for (enum side side = SIDE_LOCAL; side < SIDES && !has_leftovers; side++) {
+        accident_note_pause(&sync->memory[side], sys_boot_ms());
+    }
     if (sys_boot_ms() >= sync->spare_until_ms) {
         shoal_close(sync->spare);
         sync->spare = NULL;

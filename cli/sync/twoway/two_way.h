@@ -29,8 +29,8 @@ struct two_way_outlook {
  * `copied` later, and which `interrupt_fd` ends. */
 int two_way_run_pass(struct two_way *sync, struct tree_pass *hooks, struct two_way_outlook *out);
 /* For the thread of the passes, while none is due. It closes a connection that no pass may use any more. Returns a path
- * to mark if the ignore rules have changed, or NULL. */
-const char *two_way_rest(struct two_way *sync);
+ * to mark if the ignore rules have changed, or NULL. `has_leftovers`: a deletion may still wait for its pass. */
+const char *two_way_rest(struct two_way *sync, bool has_leftovers);
 bool two_way_ignores(struct two_way *sync, const char *path); /* likewise; a mark of it needs no pass */
 /* Waits for those threads. A later pass only stores local saves. */
 void two_way_stop(struct two_way *sync);

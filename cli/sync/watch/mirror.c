@@ -244,8 +244,8 @@ static bool is_ignored(void *sync, const char *path) {
     return two_way_ignores(sync, path);
 }
 
-static void rest(struct mirror *mirror) {
-    const char *changed = two_way_rest(mirror->two_way);
+static void rest(struct mirror *mirror, bool has_leftovers) {
+    const char *changed = two_way_rest(mirror->two_way, has_leftovers);
     if (changed) {
         mirror_mark(mirror, MARK_ENTRY, changed);
     }
@@ -257,11 +257,12 @@ void mirror_step(struct mirror *mirror, int interrupt_fd) {
         return;
     }
     struct dirty_paths *dirty = mirror_lock(mirror);
-    if (!dirty_has_leftovers(dirty)) {
+    const bool has_leftovers = dirty_has_leftovers(dirty);
+    if (!has_leftovers) {
         hold_expire_arrivals(&mirror->pair.past, sys_boot_ms());
     }
     pacing_mark_due(&mirror->pacing, dirty, sys_boot_ms());
-    if (mirror->two_way && dirty_has_leftovers(dirty)) {
+    if (mirror->two_way && has_leftovers) {
         dirty_drop(dirty, is_ignored, mirror->two_way); /* A deletion waits until no other mark comes. */
     }
     const bool is_due = dirty_begin(dirty, sys_boot_ms(), &batch);
@@ -269,7 +270,7 @@ void mirror_step(struct mirror *mirror, int interrupt_fd) {
     if (is_due) {
         run_pass(mirror, &batch, interrupt_fd);
     } else if (mirror->two_way) {
-        rest(mirror);
+        rest(mirror, has_leftovers);
     }
     /* A bookmark that has revealed a rollback is stored only with its halt. */
     if (!mirror->two_way && sys_boot_ms() >= mirror->saved_ms + SAVE_MS && !mirror->pair.evidence.is_rolled_back) {

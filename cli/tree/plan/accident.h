@@ -18,4 +18,27 @@ static inline bool accident_takes_most(uint64_t lost, uint64_t left) {
     return lost >= ACCIDENT_FILES_MIN && lost > left;
 }
 
+/* What a process remembers of the recent losses of one tree. It starts as all zeros. */
+struct loss_memory {
+    uint64_t peak, peak_ms; /* the most files that the tree has had, and when; 0 forgets the earlier parts */
+    uint64_t lost;          /* since then; a file may count twice */
+    uint64_t held_until_ms; /* the held loss may continue until a pause after this time; 0: it has ended */
+    uint64_t held_left;     /* the files that were left when it was held */
+};
+
+/* The files that one pass would delete, and the old ones that would stay. Held files are neither. */
+struct loss_part {
+    uint64_t lost, left;
+};
+
+/* Whether the caller's part is an accident, if earlier parts have taken so many further files. */
+typedef bool accident_test(const void *ctx, uint64_t lost_earlier);
+
+/* Adds a part, and returns whether it must be held. Times are monotonic. */
+bool accident_judge(struct loss_memory *memory, struct loss_part part, accident_test *is_large, const void *ctx,
+                    uint64_t now_ms);
+void accident_note_size(struct loss_memory *memory, uint64_t files, uint64_t now_ms); /* without a loss */
+/* Call it once all known deletions are judged. The time that a busy process needs for a pass is no pause. */
+void accident_note_pause(struct loss_memory *memory, uint64_t now_ms);
+
 #endif

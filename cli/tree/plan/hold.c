@@ -4,14 +4,11 @@
  * A hold covers the entries that the source lacks when it begins. Each stays covered until it is in the source again,
  * or the user has removed it from the target. The rest of the tree is mirrored as usual, and a loss of most of that
  * rest extends the hold. */
-#include "cli/tree/plan/accident.h"
 #include "cli/tree/plan/past.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
-#define MOVE_MS 60000  /* A client may move files by copying all of them first, as another mirror does. */
-#define PART_MS 60000  /* A held loss in parts has ended after a pause of this length. */
-#define SUDDEN_MS 2000 /* A loss that was found at once may be only the first part. */
+#define MOVE_MS 60000 /* A client may move files by copying all of them first, as another mirror does. */
 #define ARRIVALS_MAX ((size_t)1 << 23)
 
 #define WAS_ABSENT 1 /* a key of BASE_HOLDS_ALL */
@@ -32,7 +29,7 @@ bool hold_is_active(const struct tree_past *past) {
 void hold_end(struct tree_past *past) {
     base_sweep(&past->base, BASE_HELD);
     base_drop(&past->base, BASE_HOLDS_ALL, 0);
-    past->recent.peak = past->recent.gradual_until_ms = 0;
+    past->recent.losses = (struct loss_memory){0};
 }
 
 void hold_everything(struct tree_past *past) {
@@ -114,6 +111,7 @@ bool hold_needs_whole(const struct plan_input *in, bool is_complete) {
         return true;
     }
     past->recent.allowance -= MIN(past->recent.allowance, missing);
+    past->recent.losses.lost += missing;
     return false;
 }
 
@@ -151,7 +149,7 @@ static void cover_missing(const struct plan_input *in, const struct tree_plan *p
             base_put(&in->past->base, BASE_HELD, base_path_key(in->destination->all[i]->path), "", 0);
         }
     }
-    in->past->recent.peak = 0;
+    in->past->recent.losses.peak = 0;
 }
 
 /* A target that is unreadable or unmounted only seems to have lost its held files. */
@@ -214,6 +212,7 @@ struct target_counts {
     uint64_t files, deletions, losses;
     uint64_t doubles; /* moved files whose new paths the target has too */
     uint64_t offered; /* the files of the source */
+    bool lacks_disk;  /* a lost file is on a disk that is missing */
 };
 
 static bool is_counted(const struct tree_entry *entry) {
@@ -230,7 +229,7 @@ static uint64_t count_source(const struct plan_input *in) {
 }
 
 static struct target_counts count_target(const struct plan_input *in) {
-    struct target_counts counts = {.offered = count_source(in)};
+    struct target_counts counts = {.offered = count_source(in), .lacks_disk = loses_disk(in)};
     for (size_t i = 0; i < in->destination->count; i++) {
         const struct tree_entry *entry = in->destination->all[i];
         if (is_mirrored(entry) && accident_counts(entry->path)) {
@@ -243,16 +242,14 @@ static struct target_counts count_target(const struct plan_input *in) {
     return counts;
 }
 
-/* Updates the peak and the allowance. */
-static void measure_target(const struct plan_input *in, struct target_counts counts) {
-    struct recent_passes *recent = &in->past->recent;
+/* The target may have a moved file twice. */
+static uint64_t distinct_files(struct target_counts counts) {
+    return counts.files - counts.doubles;
+}
+
+static void set_allowance(struct recent_passes *recent, struct target_counts counts) {
     const uint64_t staying = counts.files - counts.deletions;
-    const uint64_t unmoved = staying + counts.losses; /* The target may have a moved file twice. */
-    if (unmoved >= recent->peak || in->past->now_ms - recent->peak_ms >= ACCIDENT_MEMORY_MS) {
-        recent->peak = unmoved;
-        recent->peak_ms = in->past->now_ms;
-    }
-    recent->allowance = recent->gradual_until_ms > 0 ? 0 : staying - MIN(staying, recent->peak / 2 + 1);
+    recent->allowance = recent->losses.held_until_ms > 0 ? 0 : saturating_sub(staying, recent->losses.peak / 2 + 1);
 }
 
 /* `before` is the earlier number of files in the source. */
@@ -263,34 +260,18 @@ static bool has_shrunk(uint64_t before, struct target_counts counts) {
     return before - counts.offered >= ACCIDENT_FILES_MIN || counts.losses == counts.files;
 }
 
-static bool loses_most(uint64_t peak, struct target_counts counts) {
-    const uint64_t left = counts.files - counts.losses;
-    if (has_shrunk(MAX(peak, counts.files - counts.doubles), counts)) {
+static bool loses_most(const void *ctx, uint64_t lost_earlier) {
+    const struct target_counts *counts = ctx;
+    const uint64_t left = counts->files - counts->losses;
+    if (counts->lacks_disk || has_shrunk(distinct_files(*counts) + lost_earlier, *counts)) {
         return true;
     }
-    return counts.losses > 0 && (left == 0 || accident_takes_most(MAX(peak, counts.files) - left, left));
+    return counts->losses > 0 && (left == 0 || accident_takes_most(counts->losses + lost_earlier, left));
 }
 
-static bool is_sudden_loss(const struct plan_input *in, struct target_counts counts) {
-    return loses_most(0, counts) || loses_disk(in);
-}
-
-/* Returns whether the losses of the plan must be held. An `rm -r` goes on after its hold has begun. It would
- * otherwise take half of the rest, again and again. */
-static bool note_loss(const struct plan_input *in, struct target_counts counts) {
-    struct recent_passes *recent = &in->past->recent;
-    const uint64_t left = counts.files - counts.losses;
-    if (recent->gradual_until_ms > 0 && counts.losses > 0 && left + ACCIDENT_FILES_MIN <= recent->gradual_left) {
-        recent->gradual_until_ms = in->past->now_ms + PART_MS;
-        return true;
-    }
-    const bool is_sudden = is_sudden_loss(in, counts);
-    if (!is_sudden && !loses_most(recent->peak, counts)) {
-        return false;
-    }
-    recent->gradual_left = left;
-    recent->gradual_until_ms = MAX(recent->gradual_until_ms, in->past->now_ms + (is_sudden ? SUDDEN_MS : PART_MS));
-    return true;
+static bool is_accident(struct tree_past *past, struct target_counts counts) {
+    const struct loss_part part = {counts.losses, distinct_files(counts) - counts.losses};
+    return accident_judge(&past->recent.losses, part, loses_most, &counts, past->now_ms);
 }
 
 /* ---- the earlier size of the source ---- */
@@ -374,24 +355,25 @@ static bool is_due(const struct plan_input *in, const struct tree_plan *plan, st
     const bool was_absent = counts.losses > 0 && base_has(&in->past->base, BASE_HOLDS_ALL, WAS_ABSENT);
     if (is_strict(in->past)) {
         const bool is_half_restored = counts.losses >= ACCIDENT_FILES_MIN && stamps_show_restore(in, plan);
-        return is_half_restored || note_loss(in, counts) || was_absent;
+        return is_half_restored || is_accident(in->past, counts) || was_absent;
     }
     const uint64_t before = earlier_size(in->past, counts.files);
-    return has_shrunk(before, counts) || loses_disk(in) || (was_absent && counts.offered < before);
+    return has_shrunk(before, counts) || counts.lacks_disk || (was_absent && counts.offered < before);
 }
 
 static void review_whole(const struct plan_input *in, struct tree_plan *plan) {
-    const struct target_counts counts = count_target(in);
+    struct target_counts counts = count_target(in);
     if (plan->refusal == PLAN_EMPTY_SOURCE && !is_strict(in->past)) {
         hold_everything(in->past);
         return;
     }
-    measure_target(in, counts);
     if (is_due(in, plan, is_strict(in->past) ? counts : without_pending_loss(in, counts))) {
         cover_missing(in, plan);
         plan_hold(in, plan, is_covered);
-        measure_target(in, count_target(in));
+        counts = count_target(in);
+        accident_note_size(&in->past->recent.losses, distinct_files(counts), in->past->now_ms);
     }
+    set_allowance(&in->past->recent, counts);
 }
 
 void hold_decide(const struct plan_input *in, struct tree_plan *plan) {
@@ -411,22 +393,21 @@ void hold_decide(const struct plan_input *in, struct tree_plan *plan) {
     if (!in->past->is_mirror) {
         note_sizes(in);
     }
-    /* This comes last, because the time that a busy mirror needs for a pass is no pause of the loss. */
-    if (in->past->now_ms >= in->past->recent.gradual_until_ms) {
-        in->past->recent.gradual_until_ms = 0;
-    }
+    accident_note_pause(&in->past->recent.losses, in->past->now_ms);
 }
 
 /* Otherwise the first deletion after a first copy would need a whole pass, only to count the files. */
 static void count_first_copy(const struct plan_input *in) {
     struct recent_passes *recent = &in->past->recent;
-    if (!in->past->is_mirror || !is_first_copy(in) || recent->peak > 0) {
+    uint64_t files = 0;
+    if (!in->past->is_mirror || !is_first_copy(in) || recent->losses.peak > 0) {
         return;
     }
     for (size_t i = 0; i < in->source->count; i++) {
-        recent->peak += in->source->all[i]->run.is_transferred && accident_counts(in->source->all[i]->path);
+        files += in->source->all[i]->run.is_transferred && accident_counts(in->source->all[i]->path);
     }
-    recent->allowance = saturating_sub(recent->peak, 1) / 2;
+    accident_note_size(&recent->losses, files, in->past->now_ms);
+    set_allowance(recent, (struct target_counts){.files = files});
 }
 
 void hold_record(const struct plan_input *in) {

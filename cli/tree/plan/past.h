@@ -3,6 +3,7 @@
 #ifndef SHOAL_TREE_PAST_H
 #define SHOAL_TREE_PAST_H
 
+#include "cli/tree/plan/accident.h"
 #include "cli/tree/plan/base.h"
 #include "cli/tree/plan/key_set.h"
 #include "cli/tree/plan/plan.h"
@@ -21,10 +22,8 @@ struct recent_passes {
     bool has_compared;      /* the whole trees */
     struct key_set arrived; /* the new paths, to which files may have moved */
     uint64_t first_arrival_ms, last_arrival_ms;
-    uint64_t peak, peak_ms;    /* the most files that the target has had, and when */
-    uint64_t allowance;        /* the missing files that partial passes may still find before a hold could be due */
-    uint64_t gradual_until_ms; /* the held loss may continue until the first pass after this time; 0: it has ended */
-    uint64_t gradual_left;     /* the files that were left when it was held */
+    struct loss_memory losses;
+    uint64_t allowance; /* the missing files that partial passes may still find before a hold could be due */
 };
 
 struct tree_past {

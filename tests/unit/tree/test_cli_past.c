@@ -228,6 +228,7 @@ TEST(a_partial_pass_that_could_complete_a_loss_needs_the_whole_tree) {
     assert_false(hold_needs_whole(&c.input, true));
     prepare(&c, "", "def");
     assert_true(hold_needs_whole(&c.input, true));
+    assert_string_equal(run(&c, "ghij", "defghij"), "");
     end(&c);
 }
 

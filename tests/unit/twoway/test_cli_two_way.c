@@ -115,6 +115,25 @@ TEST(a_slow_loss_counts_as_one_but_temporary_files_do_not) {
     end(&c);
 }
 
+TEST(the_rest_of_a_held_loss_is_held_until_it_pauses) {
+    struct merge_case c;
+    begin(&c, "abcdefghijklmnopqrstuvwxyz");
+    assert_string_equal(run(&c, "abcdefghijkl", "abcdefghijklmnopqrstuvwxyz"), "");
+    assert_string_equal(run(&c, "abcdefgh", "abcdefghijklmnopqrstuvwxyz"), "");
+    accident_note_pause(&c.memory[SIDE_STORED], c.now_ms + HOUR_MS);
+    assert_string_equal(run(&c, "abcdefg", "abcdefghijklmnopqrstuvwxyz"), "h");
+    end(&c);
+}
+
+TEST(the_deletions_of_one_side_are_no_part_of_a_loss_on_the_other) {
+    struct merge_case c;
+    begin(&c, "abcdefghij");
+    assert_string_equal(run(&c, "abcdefghi", "abcdefghij"), "j");
+    assert_string_equal(run(&c, "abcdefghi", "abcde"), "fghi");
+    assert_string_equal(run(&c, "abcd", "abcde"), "e");
+    end(&c);
+}
+
 TEST(clutter_neither_prevents_nor_causes_a_hold) {
     struct merge_case c;
     begin(&c, "abcdef0123456789");
