@@ -434,7 +434,7 @@ int fetch_files(struct two_way_pass *pass) {
     if (down->plan.count == 0) {
         return CLI_DONE;
     }
-    reuse_index_init(&pass->reusable, down, true);
+    reuse_index_init(&pass->reusable, down, reuse_may_help(down), true);
     const int exit_code = fetch_all(pass);
     reuse_index_release(&pass->reusable);
     progress_clear(&down->progress);

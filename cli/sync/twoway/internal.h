@@ -50,8 +50,6 @@ struct background {
 /* Only the holder of `mutex` uses the rest. A pass in the background releases it while it reads and copies. */
 struct two_way {
     struct two_way_params params;
-    struct tree source; /* the directory, with the kind of store.c */
-    struct tree_kind_ops source_kind;
     char host[HOST_NAME_MAX + 1];
     int watcher_lock;
     bool has_patterns; /* among its options */
@@ -96,6 +94,7 @@ struct two_way_pass {
     struct ignore_rules *rules; /* They own the filter of those options. */
     struct transfer up, down;
     struct reuse_index reusable;
+    struct tree_storing *storing; /* during store_put */
     struct merge merge;
     uint64_t generation;
     uint64_t confirmed_stamp; /* of the record that the sync had before the listings */
@@ -212,8 +211,7 @@ bool local_rename_new(int from_directory, const char *from, int to_directory, co
 int fetch_files(struct two_way_pass *pass); /* fetch.c */
 
 /* store.c */
-void store_init_source(struct two_way *sync);
-int store_put(struct two_way_pass *pass, bool directories);
+int store_put(struct two_way_pass *pass); /* the directories first */
 int store_remove(struct two_way_pass *pass);
 /* A small file of the folder that the sync itself reads. Any member may have written it. */
 struct stored_record {

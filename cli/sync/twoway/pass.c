@@ -45,7 +45,7 @@ struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hook
     up->health.is_checked = !hooks->paths && sync->counts.passes == 0;
     *down = *up;
     down->plan.direction = PLAN_RESTORE;
-    transfer_init(&pass->up, up, &sync->source, sync->params.folder, &pass->hooks);
+    transfer_init(&pass->up, up, sync->params.directory, sync->params.folder, &pass->hooks);
     transfer_init(&pass->down, down, sync->params.folder, sync->params.directory, &pass->hooks);
     pass->down.progress.whole = &pass->up.progress;
     return pass;
@@ -93,7 +93,6 @@ void pass_shrink(struct two_way_pass *pass) {
             }
         }
     }
-    plan_free_actions(&pass->up.plan);
     plan_free_actions(&pass->down.plan);
     merge_remove(&pass->merge, is_needless);
     entries_remove(&pass->up.source, is_needless);
@@ -307,8 +306,7 @@ static void apply_renames(struct two_way_pass *pass) {
 static int apply_copies(struct two_way_pass *pass) {
     apply_small_steps(pass);
     apply_renames(pass);
-    TRY(store_put(pass, true));
-    TRY(store_put(pass, false));
+    TRY(store_put(pass));
     return fetch_files(pass);
 }
 

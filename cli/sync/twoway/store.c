@@ -15,24 +15,7 @@
 #define RECORD_NAME_SIZE (2 * PATH_MAX)
 #define RIGHTS_TIMEOUT_MS 2000
 
-/* ---- the directory as a source ----------------------------------------------------------------------------------- */
-
-static struct merge_item *item_of(const struct two_way_pass *pass, const struct tree_entry *local) {
-    size_t first = 0, end = pass->merge.count;
-    while (first < end) {
-        const size_t middle = first + (end - first) / 2;
-        if (entries_compare(item_entry(&pass->merge.items[middle]), local) < 0) {
-            first = middle + 1;
-        } else {
-            end = middle;
-        }
-    }
-    while (first < pass->merge.count && pass->merge.items[first].entry[SIDE_LOCAL] != local) {
-        first++;
-    }
-    CHECK(first < pass->merge.count);
-    return &pass->merge.items[first];
-}
+/* ---- puts -------------------------------------------------------------------------------------------------------- */
 
 static bool is_still_as_listed(const struct two_way_pass *pass, const struct merge_item *item, int fd) {
     const struct tree_entry *local = item->entry[SIDE_LOCAL];
@@ -47,12 +30,12 @@ static bool is_still_as_listed(const struct two_way_pass *pass, const struct mer
 /* Only the content that the intent names may be stored. The upload itself fails if the open file changes. */
 static int open_as_listed(struct tree_file *file) {
     const struct two_way_pass *pass = CONTAINER(file->side->transfer, struct two_way_pass, up);
-    const struct merge_item *item = item_of(pass, file->entry);
+    const struct merge_item *item = file->job;
     file->entry->run.is_stale = !pass_has_own_base(pass) || !is_still_as_listed(pass, item, -1);
     if (file->entry->run.is_stale) {
         return CLI_FAILED;
     }
-    TRY(tree_directory_kind.open(file));
+    TRY(tree_file_open(file));
     file->entry->run.is_stale = !is_still_as_listed(pass, item, file->upload.fd);
     file->upload.expects_race = true;
     if (item->mode != MODE_UNKNOWN) {
@@ -61,46 +44,51 @@ static int open_as_listed(struct tree_file *file) {
     return file->entry->run.is_stale ? CLI_FAILED : CLI_DONE;
 }
 
-void store_init_source(struct two_way *sync) {
-    sync->source_kind = (struct tree_kind_ops){.open = open_as_listed, .read = tree_directory_kind.read};
-    sync->source = (struct tree){.kind = &sync->source_kind, .root = sync->params.directory->root};
-}
-
-/* ---- puts -------------------------------------------------------------------------------------------------------- */
-
-static bool is_put(struct merge_item *item, bool directories) {
-    return merge_is_due(item, false) && item->step == STEP_PUT && item_entry(item)->is_directory == directories;
-}
-
-static void take_result(struct merge_item *item, bool was_tried) {
-    const struct tree_entry *local = item->entry[SIDE_LOCAL];
+static int put_item(struct two_way_pass *pass, struct pool_worker *worker, struct merge_item *item) {
+    struct tree_entry *local = item->entry[SIDE_LOCAL];
+    const int exit_code = folder_store_local(pass->storing, worker, local, item);
     if (local->run.is_stale || local->state == ENTRY_VANISHED) {
         item->state = ITEM_STALE;
-    } else if (local->run.has_failed || !(local->run.is_transferred || (local->is_directory && was_tried))) {
+    } else if (exit_code != CLI_DONE) {
         item->state = ITEM_FAILED;
-        item->cause = local->run.has_failed ? "it is not stored" : NULL;
+        item->cause = "it is not stored";
     } else {
         item->stamp[SIDE_STORED] = stamp_of_stored(local->run.written);
         item->state = ITEM_APPLIED;
     }
+    if (!local->is_directory) {
+        local->run.is_transferred = item->state == ITEM_APPLIED;
+        progress_finish(&pass->up.progress, (struct progress_amount){1, local->size});
+    }
+    return exit_code;
 }
 
-int store_put(struct two_way_pass *pass, bool directories) {
-    struct transfer *up = &pass->up;
-    plan_free_actions(&up->plan);
+static bool is_put(struct merge_item *item) {
+    return merge_is_due(item, false) && item->step == STEP_PUT;
+}
+
+static bool puts_directory(struct merge_item *item) {
+    return is_put(item) && item_entry(item)->is_directory;
+}
+
+int store_put(struct two_way_pass *pass) {
+    bool has_puts = false, has_large_file = false;
     EACH_ITEM(item, pass) {
-        if (is_put(item, directories)) {
-            plan_add_action(&up->plan, directories ? ACTION_DIRECTORY : ACTION_TRANSFER, item->entry[SIDE_LOCAL]);
+        if (is_put(item)) {
+            has_puts = true;
+            has_large_file |= item_entry(item)->size >= REUSE_SIZE_MIN;
         }
     }
-    if (up->plan.count == 0) {
+    if (!has_puts) {
         return CLI_DONE;
     }
-    const int exit_code = folder_apply(up);
-    for (size_t i = 0; i < up->plan.count; i++) {
-        take_result(item_of(pass, up->plan.actions[i].entry), exit_code == CLI_DONE && up->gave_up == CLI_DONE);
+    pass->storing = folder_storing_new(&pass->up, open_as_listed, has_large_file);
+    int exit_code = pass_run_workers(pass, puts_directory, put_item);
+    if (exit_code == CLI_DONE) {
+        exit_code = pass_run_workers(pass, is_put, put_item);
     }
-    return exit_code != CLI_DONE ? exit_code : up->gave_up;
+    folder_storing_free(pass->storing);
+    return exit_code;
 }
 
 /* ---- removals ---------------------------------------------------------------------------------------------------- */

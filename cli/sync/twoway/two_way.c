@@ -45,7 +45,6 @@ int two_way_open(const struct two_way_params *params, struct two_way **ret_sync)
     CHECK(pthread_mutex_init(&sync->mutex, NULL) == 0);
     sys_heap_limit_arenas(1); /* Each further one would keep the buffers that its workers have freed. */
     base_init(&sync->base);
-    store_init_source(sync);
     (void)gethostname(sync->host, sizeof(sync->host) - 1);
     params->options->one_file_system = true;
     sync->has_patterns = params->options->filter.count > 0;

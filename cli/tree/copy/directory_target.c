@@ -394,7 +394,7 @@ static void stamp_copies(const struct tree_restoring *r) {
 static void execute(struct tree_restoring *r) {
     struct transfer *t = r->transfer;
     tree_trash_open(&r->trash, t);
-    reuse_index_init(&r->reusable, t, folder_delta_applies(t));
+    reuse_index_init(&r->reusable, t, reuse_may_help(t), folder_delta_applies(t));
     unlock_directories(r);
     create_directories(r);
     date_equal_files(r);

@@ -18,6 +18,12 @@ int folder_refresh(const struct tree_side *side, struct tree_entry *entry, bool 
 /* folder_target.c */
 int folder_examine(struct transfer *t);
 int folder_apply(struct transfer *t);
+/* The puts of a caller that has no plan. `open` takes the place of tree_file_open, and may refuse or adapt a file.
+ * `reuses`: some file has at least REUSE_SIZE_MIN bytes. */
+struct tree_storing *folder_storing_new(struct transfer *t, int (*open)(struct tree_file *file), bool reuses);
+void folder_storing_free(struct tree_storing *s);
+/* Stores an entry of a directory in place of its counterpart, and sets its `run`. Thread-safe. */
+int folder_store_local(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, void *job);
 
 /* folder_pair.c: fails a pass over ciphertext if a bucket has been replaced since tree_pair_folders. */
 int folder_check_pair(const struct transfer *t);

@@ -2,6 +2,7 @@
  *
  *   directories and files -> delete -> swap, or vacate the folders of mv -r */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/bucket/keys.h"
@@ -21,6 +22,7 @@
 
 struct tree_storing {
     struct transfer *transfer;
+    int (*open)(struct tree_file *file);
     bool may_replace_sse; /* so each put needs a stat */
     bool moves_out_of_fs; /* only known if the source has hard links */
     bool copies_twins;    /* see folder_needs_twins */
@@ -152,7 +154,7 @@ static int open_and_send(struct tree_storing *s, struct tree_file file, const st
     buf_init(&user, SIZE_MAX);
     buf_init(&record, SIZE_MAX);
     file.is_examined = delta != NULL;
-    int exit_code = tree_file_open(&file);
+    int exit_code = s->open(&file);
     if (exit_code == CLI_DONE) {
         file.upload.shoal = file.worker->shoal;
         file.upload.name = name;
@@ -191,8 +193,8 @@ static bool is_worth_offering(const struct tree_storing *s, const struct tree_en
 }
 
 static int send_entry(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, const char *name,
-                      struct shoal_change_options options) {
-    const struct tree_file file = {.side = &s->transfer->source_side, .entry = entry, .worker = worker};
+                      struct shoal_change_options options, void *job) {
+    const struct tree_file file = {.side = &s->transfer->source_side, .entry = entry, .worker = worker, .job = job};
     struct folder_delta delta;
     const struct reuse_candidates candidates = reuse_find(&s->reusable, entry);
     options.offer_digests = shoal_is_remote(worker->shoal) && is_worth_offering(s, entry, &candidates);
@@ -267,7 +269,7 @@ static int share_or_send(struct tree_storing *s, struct pool_worker *worker, str
             return cli_report_last(rc);
         }
     }
-    return send_entry(s, worker, entry, name, options);
+    return send_entry(s, worker, entry, name, options, NULL);
 }
 
 /* A copy that shares its content takes no attributes, so a file without a mode gets the time of the copying. It would
@@ -349,6 +351,14 @@ static int store_entry(void *ctx, struct pool_worker *worker, void *action) {
     }
     transfer_done(t, action);
     return CLI_DONE;
+}
+
+int folder_store_local(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, void *job) {
+    char name[TARGET_NAME_SIZE];
+    final_name(s->transfer, entry, name);
+    note_escapes(s->transfer, entry);
+    shoal_protect_sse(worker->shoal, s->may_replace_sse);
+    return send_entry(s, worker, entry, name, condition_of(s->transfer, entry), job);
 }
 
 /* Removes the listed version. A name that has been written since stays. */
@@ -462,19 +472,33 @@ static bool may_replace_sse(struct transfer *t) {
     return t->probe != TARGET_EMPTY && !bucket_keys_may_have(t->to);
 }
 
+struct tree_storing *folder_storing_new(struct transfer *t, int (*open)(struct tree_file *file), bool reuses) {
+    struct tree_storing *s = malloc(sizeof(*s));
+    CHECK(s);
+    *s = (struct tree_storing){.transfer = t, .open = open, .may_replace_sse = may_replace_sse(t)};
+    sys_semaphore_init(&s->buffers, BUFFERED_UPLOADS_MAX);
+    reuse_index_init(&s->reusable, t, reuses, folder_delta_applies(t));
+    s->copies_twins = s->reusable.rows.size > 0 && !t->source_side.tree->swarm && folder_needs_twins(t);
+    return s;
+}
+
+void folder_storing_free(struct tree_storing *s) {
+    reuse_index_release(&s->reusable);
+    sys_semaphore_release(&s->buffers);
+    free(s);
+}
+
 int folder_apply(struct transfer *t) {
-    struct tree_storing s = {.transfer = t, .may_replace_sse = may_replace_sse(t)};
+    bool moves_out_of_fs = false;
     if (t->options->plan.direction == PLAN_MOVE && !folder_is_one_bucket(t) && has_acls_or_links(&t->source)) {
-        TRY(folder_find_layout(t->source_side.tree, &s.moves_out_of_fs));
+        TRY(folder_find_layout(t->source_side.tree, &moves_out_of_fs));
     }
-    sys_semaphore_init(&s.buffers, BUFFERED_UPLOADS_MAX);
     report_incomplete(t);
-    reuse_index_init(&s.reusable, t, folder_delta_applies(t));
-    s.copies_twins = s.reusable.rows.size > 0 && !t->source_side.tree->swarm && folder_needs_twins(t);
-    transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, &s);
-    reuse_index_release(&s.reusable);
-    sys_semaphore_release(&s.buffers);
-    if (s.moves_out_of_fs) {
+    struct tree_storing *s = folder_storing_new(t, tree_file_open, reuse_may_help(t));
+    s->moves_out_of_fs = moves_out_of_fs;
+    transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, s);
+    folder_storing_free(s);
+    if (moves_out_of_fs) {
         transfer_run(t, 1 << ACTION_TRANSFER, remove_copied_link, NULL);
     }
 

@@ -14,6 +14,7 @@ struct tree_file {
     struct tree_entry *entry;
     struct pool_worker *worker;
     bool is_examined; /* `open` starts no download, and silently gives CLI_NOT_FOUND if the listed version is gone */
+    void *job;        /* of the caller of folder_store_local */
 
     /* Set by `open`: */
     uint64_t size;
@@ -54,7 +55,7 @@ struct tree_kind_ops {
 
 extern const struct tree_kind_ops tree_directory_kind, tree_folder_kind;
 
-/* The first four members of the file are set, and the others are zero. Close it in any case. */
+/* The members that `open` sets or uses are zero. Close it in any case. */
 int tree_file_open(struct tree_file *file);
 /* As `read`, with zeros in place of holes. */
 int tree_file_read(struct tree_file *file, tree_sink *sink, void *ctx);

@@ -200,8 +200,9 @@ static void search(struct reuse_index *index, struct transfer *t, struct tree_en
     sort_rows(index);
 }
 
-static bool copies_large_files(const struct tree_plan *plan) {
-    for (size_t i = 0; i < plan->count; i++) {
+bool reuse_may_help(const struct transfer *t) {
+    const struct tree_plan *plan = &t->plan;
+    for (size_t i = 0; t->options->plan.skip_unchanged && i < plan->count; i++) {
         if (plan->actions[i].kind == ACTION_TRANSFER && is_reusable(plan->actions[i].entry)) {
             return true;
         }
@@ -209,8 +210,8 @@ static bool copies_large_files(const struct tree_plan *plan) {
     return false;
 }
 
-void reuse_index_init(struct reuse_index *index, struct transfer *t, bool searches) {
-    *index = (struct reuse_index){.is_active = t->options->plan.skip_unchanged && copies_large_files(&t->plan)};
+void reuse_index_init(struct reuse_index *index, struct transfer *t, bool is_active, bool searches) {
+    *index = (struct reuse_index){.is_active = is_active};
     buf_init(&index->rows, SIZE_MAX);
     if (!index->is_active) {
         return;

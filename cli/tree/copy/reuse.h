@@ -20,8 +20,9 @@ struct reuse_candidates {
     bool has_start; /* set by the caller: it has bytes for folder_delta_resume */
 };
 
+bool reuse_may_help(const struct transfer *t); /* by its plan */
 /* Call it between the plan and its first action. With `searches`, a partial run lists more of its target. */
-void reuse_index_init(struct reuse_index *index, struct transfer *t, bool searches);
+void reuse_index_init(struct reuse_index *index, struct transfer *t, bool is_active, bool searches);
 void reuse_index_release(struct reuse_index *index);
 /* Takes an entry of the source. Thread-safe. */
 struct reuse_candidates reuse_find(const struct reuse_index *index, const struct tree_entry *entry);
