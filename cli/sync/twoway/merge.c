@@ -119,14 +119,21 @@ static bool keeps_content_here(const struct merge_item *copy, const struct tree_
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
-/* Only the stamp shows that a target is untouched. Equal content may have been deleted, and then created again. */
+/* A chmod, a link or a tag also changes the stamp of a local file. The step would have changed its content or time. */
+static bool has_local_file_of_row(const struct merge *m, const struct merge_item *item) {
+    struct agreed_row row;
+    return rows_get(m->base, item->key, item_entry(item)->path, &row) &&
+           matches_content(item->entry[SIDE_LOCAL], row) && item->local_time_ns == row.time_ns[SIDE_LOCAL];
+}
+
+/* Only its version shows that a stored file is untouched. It may have been removed, and then renamed back. */
 static void settle_intent(struct merge *m, const struct merge_item *item) {
     struct intent_row intent;
     if (!rows_get_intent(m->base, item->key, item_entry(item)->path, &intent)) {
         return;
     }
     base_drop(m->base, BASE_INTENT, item->key);
-    if (item->stamp[intent.target] == intent.stamp) {
+    if (item->stamp[intent.target] == intent.stamp || (intent.target == SIDE_LOCAL && has_local_file_of_row(m, item))) {
         return;
     }
     if (!intent.deletes && matches_content(item->entry[intent.target], intent.result)) {

@@ -153,10 +153,7 @@ static void hide_paths(void) {
     const struct model_filter *filter = &filters[model_draw(COUNT_OF(filters))];
     const enum disk_hiding hiding = one_in(2) ? HIDING_NONE : (enum disk_hiding)model_draw(HIDINGS);
     end_hiding();
-    const bool may_write = w.setup.sole_writer == NO_WRITER || w.setup.sole_writer == w.current;
-    /* The chmod below changes a stamp. After a killed download, that makes a reader a second writer. */
-    const bool would_write = hiding != HIDING_NONE && m->was_killed && !may_write;
-    if (m->is_away || m->is_full || would_write || one_in(3)) {
+    if (m->is_away || m->is_full || one_in(3)) {
         model_log("%zu sees all paths", w.current);
         return;
     }
@@ -180,6 +177,7 @@ static void hide_paths(void) {
     folder_is_unreachable = false;
     note_visibility(true);
 
+    const bool may_write = w.setup.sole_writer == NO_WRITER || w.setup.sole_writer == w.current;
     world_list(w.current, &before);
     for (const struct model_file *f = before.files; f < before.files + before.count; f++) {
         if (is_of_user(f) && is_hidden(f->path) && one_in(2) && may_write) {
