@@ -8,7 +8,7 @@ units=$cli/packaging
 
 command -v systemd-analyze >/dev/null || skip 'systemd-analyze is not installed'
 for unit in shoal-user.service shoal-sync@.service shoal-backup@.service shoal-backup@.timer; do
-    sed 's|^ExecStart=[^ ]*shoal |ExecStart=/bin/true |' "$units/$unit" >"$unit" # The program must exist.
+    sed 's|^ExecStart=\(env \)\?[^ ]*shoal |ExecStart=/bin/true |' "$units/$unit" >"$unit" # The program must exist.
 done
 # A wrong setting is only a warning.
 expect 0 "systemd loads the units" systemd-analyze verify --man=no ./shoal-backup@.service ./shoal-backup@.timer ./shoal-sync@.service \
@@ -47,21 +47,37 @@ done <recipes
 ok "all recipes keep their words"
 
 found 1 --arcs 1 --replicas 1
-mkdir bin Family "My Documents" "Ann's-files"
-printf '#!/bin/sh\nprintf "%%s|" "$@" >>"%s/notifications"\n' "$work" >bin/notify-send
+mkdir bin Family
+# Like notify-send, it refuses an unknown option, and takes backslashes in the body for escapes.
+cat >bin/notify-send <<END
+#!/bin/sh
+options=\$(getopt -o u: -- "\$@") || exit 1
+eval "set -- \$options"
+printf '%s|' "\$@" | sed 's/\\\\\(.\)/\1/g' >>"$work/notifications"
+END
 chmod +x bin/notify-send
 PATH=$work/bin:$PATH
 
 number=0
-for directory in "My Documents" "Ann's-files"; do
+for directory in "My Documents" "Anna's files" -Archive; do
     number=$((number + 1))
-    expect 0 "a first run" shoal 1 sync --two-way "$directory" "docs/$number/"
+    mkdir "./$directory"
+    : >notifications
+    expect 0 "a first run" shoal 1 sync --two-way -- "$directory" "docs/$number/"
     echo text >"$directory/a.conflict-laptop-0123abcd.txt"
-    expand "$units/shoal-sync@.service" "$(systemd-escape "$directory")"
+    expand "$units/shoal-sync@.service" "$(systemd-escape -- "$directory")"
     background watcher run_words
-    wait_for 90 "the unit notifies of $directory" grep -qsF -- "-u|critical|Shoal|$directory needs attention: 1 file is in conflict" notifications
+    wait_for 90 "the unit notifies of $directory" grep -qsF -- "-u|critical|--|Shoal|$directory needs attention: 1 file is in conflict" notifications
     stop watcher
+    expect 0 "the command in the notice works" eval "\"\$SHOAL\" $(sed 's/.*run: shoal //; s/|$//' notifications)"
 done
+
+mkdir -p .local/bin
+ln -s "$SHOAL" .local/bin/shoal
+search=$(sed -n "s|^Environment=\"PATH=%h\(.*\)\"|$work\1|p" "$units/shoal-sync@.service")
+program=$(sed -n 's/^ExecStart=\(.*\) sync --two-way.*/\1/p' "$units/shoal-sync@.service")
+# shellcheck disable=SC2086 # It has two words.
+expect 0 "the unit finds a program in ~/.local/bin" env PATH="$search" $program --version
 
 export SHOAL_DATA="$work/1"
 echo rent >Family/budget.csv

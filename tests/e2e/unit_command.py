@@ -30,7 +30,7 @@ def load_unit(path, instance):
     with open(path, encoding="utf-8") as source, tempfile.TemporaryDirectory() as directory:
         name = os.path.basename(path).replace("@.", f"@{instance}.")
         with open(f"{directory}/{name}", "w", encoding="utf-8") as copy:  # The program must exist.
-            copy.write(re.sub(r"(?m)^ExecStart=\S*shoal ", "ExecStart=/bin/true ", source.read()))
+            copy.write(re.sub(r"(?m)^ExecStart=(env )?\S*shoal ", "ExecStart=/bin/true ", source.read()))
         dump = subprocess.run(["systemd-analyze", "verify", "--man=no", f"{directory}/{name}"], check=True, text=True,
                               env={**os.environ, "SYSTEMD_LOG_LEVEL": "debug"}, capture_output=True).stdout
     line = re.search(r"-> ExecStart:\n\s*Command Line: (.*)", dump)[1]
