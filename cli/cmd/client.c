@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/status/sync_machines.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
@@ -72,6 +73,7 @@ static int revoke_client(struct shoal *shoal, const char *name, bool json) {
     } else {
         printf("client %s is revoked; all nodes disconnect it within 5 s\n", name);
     }
+    sync_machines_note_revoked(shoal);
     return CLI_DONE;
 }
 

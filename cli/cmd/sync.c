@@ -331,7 +331,7 @@ const struct cli_command command_sync = {
         "Replaced and deleted files stay in DIRECTORY/.shoal-sync/trash for seven days. If the versions of\n"
         "one file exceed 8 MiB or 2% of the disk, only each day's first and the last three stay. A file that\n"
         "does not fit is skipped. A file that fails delays only the deletion of its own old path. A directory\n"
-        "delays all deletions if it has an I/O error, or if it is unreadable and has never been synced.\n"
+        "that has an I/O error, or is new and unreadable, can delay all deletions for an hour.\n"
         "A missing file that an earlier run has excluded or could not read is fetched again. --dry-run shows\n"
         "the pending, held and conflicting files, also beside --watch. Its JSON is {stored, fetched, removed,\n"
         "trashed, unchanged, held, ignored, skipped, failed, size, already_stored, sent, conflicts,\n"

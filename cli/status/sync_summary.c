@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/base/utf8.h"
@@ -15,6 +16,7 @@
 #define MINUTE_MS 60000
 #define DAY_MS 86400000
 #define NUMBER_MAX (((uint64_t)1 << 53) - 1) /* Browsers round larger ones. */
+#define LOGIN_DIGITS 13                      /* hexadecimal ones, which stay below that */
 
 #define PROBLEM_ROW(constant, name, one, many) {name, one, many},
 static const struct { const char *name, *one, *many; } kinds[] = {SYNC_PROBLEMS(PROBLEM_ROW)};
@@ -100,7 +102,7 @@ void sync_summary_put_json(struct json_writer *json, const struct sync_summary *
     JSON_PUT(json, json_or_null(summary->last_sync_ms > 0, json_time("last_sync", summary->last_sync_ms)),
              json_or_null(summary->last_success_ms > 0, json_time("last_success", summary->last_success_ms)),
              json_uint("fetch_files", summary->incoming_files), json_uint("fetch_bytes", summary->incoming_bytes),
-             json_bool("needs_attention", problems[0] != '\0'));
+             json_bool("needs_attention", problems[0] != '\0' || summary->last_success_ms == 0));
     json_open_object(json, "problems");
     for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
         JSON_PUT(json, json_uint(kinds[kind].name, summary->problems[kind].count));
@@ -109,6 +111,12 @@ void sync_summary_put_json(struct json_writer *json, const struct sync_summary *
 }
 
 /* ---- the encoding ------------------------------------------------------------------------------------------------ */
+
+uint64_t sync_login_id(const struct shoal_client *client) {
+    char digits[LOGIN_DIGITS + 1];
+    (void)snprintf(digits, sizeof(digits), "%s", client->key);
+    return strtoull(digits, NULL, 16);
+}
 
 static json_int_t number_of(uint64_t number) {
     return (json_int_t)MIN(number, NUMBER_MAX);
@@ -136,6 +144,9 @@ char *sync_summary_encode(const struct sync_summary *summary, bool with_examples
                             "last_success_ms", number_of(summary->last_success_ms), "incoming_files",
                             number_of(summary->incoming_files), "incoming_bytes", number_of(summary->incoming_bytes),
                             "offline", summary->is_offline, "problems", problems);
+    if (summary->login != 0) {
+        CHECK(json_object_set_new(all, "login", json_integer(number_of(summary->login))) == 0);
+    }
     char *text = json_dumps(all, JSON_COMPACT);
     json_decref(all);
     CHECK(text && strlen(text) <= SYNC_SUMMARY_SIZE_MAX);
@@ -169,6 +180,7 @@ bool sync_summary_decode(const char *bytes, size_t size, struct sync_summary *ou
                                      .last_success_ms = read_number(all, "last_success_ms"),
                                      .incoming_files = read_number(all, "incoming_files"),
                                      .incoming_bytes = read_number(all, "incoming_bytes"),
+                                     .login = read_number(all, "login"),
                                      .is_offline = json_is_true(json_object_get(all, "offline"))};
         sync_copy_text(text_of(json_object_get(all, "machine")), out->machine);
         sync_copy_text(text_of(json_object_get(all, "directory")), out->directory);

@@ -44,6 +44,7 @@ struct sync_summary {
     uint64_t last_sync_ms;    /* the end of the last pass that has compared the sides */
     uint64_t last_success_ms; /* likewise, with nothing left to do */
     uint64_t incoming_files, incoming_bytes;
+    uint64_t login; /* in the swarm: the sync_login_id of its writer; 0: unknown, or it needs no login */
     bool is_offline;
     struct sync_problems problems[SYNC_PROBLEM_KINDS];
 };
@@ -58,6 +59,8 @@ void sync_problems_clear(struct sync_problems *problems);
 void sync_summary_describe(const struct sync_summary *summary, char out[SYNC_TEXT_SIZE]);
 void sync_problem_describe(enum sync_problem kind, uint64_t count, char out[SYNC_TEXT_SIZE]);
 void sync_describe_time(uint64_t time_ms, char out[SYNC_TEXT_SIZE]); /* with its age */
+
+uint64_t sync_login_id(const struct shoal_client *client); /* the start of its key */
 
 /* Returns JSON, which the caller frees. */
 char *sync_summary_encode(const struct sync_summary *summary, bool with_examples);

@@ -18,6 +18,11 @@ bool base_file_write(int directory, const char *file, struct sync_base *base);
 void base_path_find(const struct tree *source, const struct tree *target, char out[PATH_MAX]);
 /* Records the local side. The first time, it removes the files of the deleted directories of that file system. */
 void base_path_note_directory(const char *file, const char *directory, struct sync_base *base);
+uint64_t base_path_source_key(const struct tree *source);
+void base_path_note_use(const char *file, uint64_t source_key, struct sync_base *base); /* at the end of each run */
+/* For a pair without a file: drops the stamps of the source's least recently used targets, unless `is_dry`. Returns
+ * whether the source has so many that this pair may have lost its own. */
+bool base_path_make_room(const char *file, uint64_t source_key, bool is_dry);
 
 /* base_import.c: adds what releases up to 0.7.0 have kept in separate files. If `moves`, it then saves the base, and
  * removes those files. */

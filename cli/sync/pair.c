@@ -9,6 +9,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/bucket/losses.h"
 #include "cli/sync/base_file.h"
+#include "cli/sync/half_saved.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/disk/tick.h"
 #include "cli/tree/list/timed_listing.h"
@@ -16,6 +17,9 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/system/system.h"
+
+/* A one-way sync has no intents, so its base stores these in the rows of that kind. */
+#define BASE_HALF_SAVED BASE_INTENT
 
 /* An older base only reveals less, so most callers ignore a failure. */
 bool pair_save(struct tree_pair *pair) {
@@ -100,6 +104,17 @@ static void await_end_of_tick(const struct tree_entries *source) {
     tick_await(left_ms);
 }
 
+/* Another file may have moved to such a path, so the failure also stops the deletions. */
+static void fail_half_saved(struct tree_pair *pair, struct transfer *t) {
+    half_saved_defer(t, &pair->past.base, BASE_HALF_SAVED);
+    for (size_t i = 0; i < t->source.count; i++) {
+        if (t->source.all[i]->hints.is_deferred) {
+            (void)transfer_error(t, t->from, t->source.all[i]->path, HALF_SAVED_TEXT);
+            transfer_fail(t, t->source.all[i]);
+        }
+    }
+}
+
 static void pair_listed(struct tree_memory *memory, struct transfer *t) {
     struct tree_pair *pair = CONTAINER(memory, struct tree_pair, memory);
     const struct plan_input input = transfer_plan_input(t);
@@ -117,6 +132,9 @@ static void pair_listed(struct tree_memory *memory, struct transfer *t) {
         await_end_of_tick(&t->source);
     }
     stamps_mark(&input);
+    if (!pair->source->swarm && !pair->past.is_mirror) {
+        fail_half_saved(pair, t);
+    }
     hold_mark_arrivals(&input);
 }
 
@@ -295,7 +313,11 @@ void pair_open(struct tree_pair *pair, struct pair_mode mode, struct tree_option
         cli_warning("%s is corrupt, so this run knows nothing of earlier ones, and cannot notice a rollback",
                     pair->file);
     }
+    const bool is_new = access(pair->file, F_OK) != 0;
     base_import(pair->file, !options->dry_run, &pair->past.base);
+    if (is_new && base_path_make_room(pair->file, base_path_source_key(source), options->dry_run)) {
+        stamps_note_dropped(&pair->past.base);
+    }
     if (mode.is_mirror && is_waived) {
         hold_end(&pair->past);
     }
@@ -305,6 +327,9 @@ void pair_close(struct tree_pair *pair) {
     const struct tree *local = pair->target->swarm ? pair->source : pair->target;
     if (!local->swarm && !pair->options->dry_run) {
         base_path_note_directory(pair->file, local->root, &pair->past.base);
+    }
+    if (!pair->options->dry_run) {
+        base_path_note_use(pair->file, base_path_source_key(pair->source), &pair->past.base);
     }
     (void)pair_save(pair);
     base_release(&pair->past.base);

@@ -35,40 +35,37 @@ syncs "--update keeps such an edit in the target" '.fetched == 0 and .newer == 1
 syncs "a run without it repairs the target" '.fetched == 1' --back out data/
 expect 0 "the trees are equal" diff -r in out
 
-edit_container() { # TEXT
-    touch -r linked/container reference
-    echo "$1" | dd of=linked/container conv=notrunc status=none
-    touch -r reference linked/container
-}
-
 mkdir linked
 for i in 1 2 3 4 5; do echo "good $i" >"linked/$i"; done
-random_file linked/container 262144
 must sync linked snapshots/
 cp -al linked daily.0
-edit_unseen linked/1 'rot! 1'
-cp -al linked daily.1
 syncs "new links are no edits" '.stored == 0' linked snapshots/
-edit_container one
+edit_unseen linked/1 'edit 1'
+cp -al linked daily.1
+syncs "and hide none" '.stored == 1' linked snapshots/
+edit_unseen linked/1 'EDIT 1'
 rm -r daily.0
-cp -al linked daily.2
-syncs "but they hide no edit of a container" '.stored == 1' linked snapshots/
-cp -al linked daily.3
-edit_container two
-syncs "nor one after the snapshot" '.stored == 1' linked snapshots/
-edit_container three
-chmod 600 linked/container
-cp -al linked daily.4
-syncs "nor does a new mode" '.stored == 1' linked snapshots/
-edit_container four
-chmod -R u+w linked
-syncs "or a chmod that changes no mode" '.stored == 1' linked snapshots/
-must get snapshots/container fetched
-expect 0 "the copy has the last edit" cmp linked/container fetched
+syncs "nor does the removal of a snapshot" '.stored == 1' linked snapshots/
+must sync --back copies snapshots/
+edit_unseen copies/4 'rot! 4'
+cp -al copies weekly.0
+syncs "nor a snapshot of a target" '.fetched == 1' --back copies snapshots/
+edit_unseen linked/5 'edit 5'
+must sync linked snapshots/
+cp -al copies weekly.1
+syncs "which --update takes for no edit" '.fetched == 1' --back --update copies snapshots/
 edit_unseen linked/2 'edit 2'
 edit_unseen linked/3 'edit 3'
 SHELL=/bin/sh script -qec "'$SHOAL' sync -d 1 linked snapshots/" /dev/null </dev/null >terminal
 expect 0 "a terminal names each later edit of a linked file" [ "$(grep -c 'linked/[23] differs from its copy' terminal)" -eq 2 ]
+
+edit_unseen linked/4 'edit 4'
+cp -al linked daily.2
+"$SHOAL" sync -d 1 --watch linked snapshots/ >mirror.log 2>&1 &
+echo $! >mirror.pid
+pids="$pids $!"
+wait_for 90 "a mirror finds such an edit too" same 1 snapshots/4 linked/4
+stop_node mirror
 
 mkdir music
 for i in 1 2 3 4; do echo "song $i" >"music/$i"; done
@@ -116,6 +113,34 @@ for i in 1 2 3; do
 done
 [ "$(find "$XDG_STATE_HOME" -type f | wc -l)" -eq $((before + 1)) ] || fail "temporary sources leave their state behind"
 ok "only the state of the last temporary directory stays"
+
+count_bases() {
+    find "$XDG_STATE_HOME" -name '*.base' "$@" | wc -l
+}
+
+export XDG_STATE_HOME="$work/dated"
+mkdir source
+for i in $(seq 100); do echo "text $i" >"source/$i"; done
+must sync source weekly/
+must sync source held/
+mkdir away
+mv source/[1-7]? away
+expect 1 "a hold begins" shoal 1 sync --delete source held/
+mv away/* source
+for night in $(seq 12); do must sync source "nightly/$night/"; done
+expect 0 "a source keeps its newest bases, and those with holds" [ "$(count_bases)" -eq 9 ]
+edit_unseen source/1 'TEXT 1'
+syncs "a target without its base still gets a hidden edit" '.stored == 1' source weekly/
+for night in $(seq 13 22); do must sync source "nightly/$night/"; done
+expect 0 "a target that has returned keeps its base" [ "$(count_bases)" -eq 10 ]
+rm source/10
+expect 1 "the hold has lasted" shoal 1 sync --delete source held/
+
+export XDG_STATE_HOME="$work/dated-back"
+for night in $(seq 12); do must sync --back "night-$night" weekly/; done
+expect 0 "of older directories, only the swarm's history stays" [ "$(count_bases -size +2) $(count_bases)" = '8 12' ]
+edit_unseen night-1/2 'TEXT 2'
+syncs "such a directory is compared by content" '.fetched == 1' --back night-1 weekly/
 
 mkdir home
 echo text >home/letter

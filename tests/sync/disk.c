@@ -297,7 +297,7 @@ static void save(const struct model_file *file, bool in_place) {
         copy_bytes(&n->durable, &n->bytes);
     }
     n->uid = n->gid = disk->shape.user == 0 && !is_exfat(n) ? file->owner : disk->shape.user;
-    n->has_acl = false;
+    n->has_acl = n->has_writer = false;
     set_mode(n, file->mode);
     set_time(n, file->mtime_ns);
 }
@@ -403,6 +403,19 @@ void disk_set_access(const char *path, uint32_t group, bool has_acl) {
     n->gid = group;
     n->has_acl = has_acl;
     n->acl = (struct model_group_entries){0};
+    set_mode(n, n->mode);
+}
+
+void disk_begin_save(const char *path) {
+    struct inode *n = find(path);
+    buf_clear(&n->bytes);
+    n->has_writer = true;
+    touch(n, true);
+}
+
+void disk_link(const char *path) {
+    struct inode *n = find(path);
+    n->is_linked = true;
     set_mode(n, n->mode);
 }
 

@@ -144,7 +144,7 @@ static int fill_stat(const struct inode *n, struct stat *out) {
     *out = (struct stat){.st_dev = hiding_of(n) == HIDING_MOUNT ? INNER_DISK : n->device,
                          .st_ino = (ino_t)(n - disk->nodes) + 1,
                          .st_mode = hiding_of(n) == HIDING_SOCKET ? S_IFSOCK : n->mode,
-                         .st_nlink = n->parent != NULL,
+                         .st_nlink = (n->parent != NULL) + n->is_linked,
                          .st_uid = n->uid,
                          .st_gid = n->gid,
                          .st_size = (off_t)size_of(n),
@@ -649,7 +649,7 @@ REPLACE(uid_t, geteuid, void) { return disk->shape.user; }
 REPLACE(int, flock, int fd, int operation) { return disk_refuses_locks ? fail(ENOLCK) : 0; }
 REPLACE(bool, sys_ignores_case, int fd) { return false; }
 REPLACE(bool, sys_syncfs_reports_errors, void) { return true; }
-REPLACE(enum file_writer, sys_find_writer, int fd) { return WRITER_NONE; }
+REPLACE(enum file_writer, sys_find_writer, int fd) { return file_of(fd)->node->has_writer ? WRITER_PRESENT : WRITER_NONE; }
 REPLACE(int, sys_open_beneath, int root, const char *path, int flags) { return fail(ENOSYS); }
 REPLACE(int, symlinkat, const char *target, int fd, const char *path) { return fail(EPERM); }
 REPLACE(int, linkat, int fd, const char *path, int to_fd, const char *to, int flags) { return fail(EPERM); }

@@ -31,6 +31,8 @@ struct inode {
     bool has_new_name;         /* since the last flush of a directory */
     struct inode *durable_parent;
     char durable_name[MODEL_PATH_SIZE];
+    bool has_writer; /* A program is saving it. */
+    bool is_linked;  /* from a snapshot */
     bool has_acl;
     struct model_group_entries acl;
     bool has_joined;    /* a shared flush */

@@ -124,6 +124,8 @@ void disk_cut_power(void);
 /* Leaves an empty directory in place of the disk at "/data" or at MODEL_MOUNT, or brings that disk back. */
 void disk_set_away(const char *path, bool is_away);
 void disk_set_access(const char *path, uint32_t group, bool has_acl);
+void disk_begin_save(const char *path); /* A program empties the file, and keeps it open until the next save. */
+void disk_link(const char *path);       /* It gets another name, outside of the tree. */
 void disk_remove_state(void);
 bool disk_corrupt(const char *directory); /* its base; false: there is none */
 /* Gives a directory the birth time of a copy. */

@@ -71,7 +71,9 @@ static void spaces_arrived(struct web_request *r) {
 }
 
 void web_walk(struct web_request *r, const struct web_walk_kind *kind) {
+    const void *ctx = r->state;
     struct web_walk *w = web_new_state(r, sizeof(*w));
+    w->ctx = ctx;
     w->kind = kind;
     w->spaces = http_arena_alloc(&r->arena, kind->limit * sizeof(*w->spaces));
     json_open_array(&r->json, kind->member);

@@ -26,6 +26,7 @@ struct web_walk { /* `r->state` */
     struct web_walked_space *spaces, *current;
     size_t count, next;
     bool more;
+    const void *ctx;    /* the `r->state` from before the walk */
     uint64_t counts[3]; /* for the visitor; zeroed before each visit */
 };
 

@@ -9,7 +9,7 @@ static void machines_arrived(struct web_request *r) {
     const struct shoal_key *key;
     int rc;
     while ((rc = shoal_key_next(r->op, &key)) == 0 && walk->counts[0]++ < SYNC_MACHINES_MAX) {
-        sync_machine_put_json(&r->json, walk->current->space.name, key);
+        sync_machine_put_json(&r->json, walk->current->space.name, key, walk->ctx);
     }
     walk->more |= rc == 0;
     const bool is_removed = rc == SHOAL_ERR_NOT_FOUND;
@@ -23,7 +23,7 @@ static bool visit_folder(struct web_request *r, const struct web_walked_space *w
     return true;
 }
 
-void web_route_sync(struct web_request *r) {
+static void logins_arrived(struct web_request *r) {
     static const char *const prefixes[] = {"", NULL};
     static const struct web_walk_kind kind = {.member = "machines",
                                               .prefixes = prefixes,
@@ -31,5 +31,12 @@ void web_route_sync(struct web_request *r) {
                                               .limit = FOLDERS_MAX,
                                               .skips_empty = true,
                                               .visit = visit_folder};
-    web_walk(r, &kind);
+    if (web_has_result(r, sync_logins_read(r->op, r->state))) {
+        web_walk(r, &kind);
+    }
+}
+
+void web_route_sync(struct web_request *r) {
+    (void)web_new_state(r, sizeof(struct sync_logins));
+    web_follow(r, shoal_client_list(r->shoal), logins_arrived);
 }

@@ -73,9 +73,9 @@ static bool find_space(const struct two_way *sync, const struct status_news *new
     return news->id != 0 && !news->summary.is_offline && !bucket_keys_may_have(folder) && sync_space_name(folder, out);
 }
 
-static int put_summary(struct shoal *shoal, const char *space, const struct status_news *news) {
+static int put_summary(struct shoal *shoal, const char *space, struct status_news *news) {
     char key[HEX_SIZE(sizeof(news->id))];
-    TRY(store_check_rights(shoal, space));
+    TRY(store_check_rights(shoal, space, &news->summary.login));
     char *value = sync_summary_encode(&news->summary, false);
     (void)snprintf(key, sizeof(key), "%016" PRIx64, news->id);
     struct shoal_op *op = shoal_kv_put(shoal, space, key, value, strlen(value), NULL);
@@ -177,9 +177,8 @@ void attention_report_refusal(const char *directory, const char *command) {
     if (!command || command[0] == '\0' || access(file, F_OK) == 0) {
         return;
     }
-    (void)snprintf(message, sizeof(message),
-                   "%s needs attention: its sync cannot start. To see why, run: shoal sync --two-way %s",
-                   sys_base_name(directory), SHELL_WORD(directory));
+    (void)snprintf(message, sizeof(message), "%s needs attention: its sync cannot start. To see why, run: %s",
+                   sys_base_name(directory), SHELL_COMMAND(&(const struct cli_args){0}, "sync --two-way", directory));
     const char *path = realpath(directory, real) ? real : directory;
     if (run_with(command, path, sync_problem_name(SYNC_ERROR), message, -1) && sys_make_parents(file, S_IRWXU)) {
         sys_close(openat(AT_FDCWD, file, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));

@@ -2,6 +2,8 @@
 #include "cli/sync/twoway/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "node/base/codec.h"
 #include "node/system/system.h"
 
 #define ATTEMPTS_MAX 4
@@ -61,12 +63,56 @@ static int rewrite(struct two_way_pass *pass, struct confirmations *change, bool
     return rc;
 }
 
-int confirm_share(struct two_way_pass *pass, struct confirmations *given) {
+static int share(struct two_way_pass *pass, struct confirmations *given) {
     int rc = given->keys.count > 0 ? SHOAL_ERR_PRECONDITION : 0;
     for (int attempt = 0; attempt < ATTEMPTS_MAX && rc == SHOAL_ERR_PRECONDITION; attempt++) {
         rc = rewrite(pass, given, true, ANY_STAMP);
     }
     return rc;
+}
+
+bool confirm_share_or_owe(struct two_way_pass *pass, struct confirmations *given) {
+    uint8_t left[sizeof(given->left)];
+    const bool is_shared = share(pass, given) == 0;
+    put_u64(left, given->left);
+    for (size_t i = 0; !is_shared && i < given->keys.count; i++) {
+        base_put(&pass->sync->base, BASE_OWED, given->keys.keys[i], left, sizeof(left));
+    }
+    return is_shared;
+}
+
+/* The file has returned, or was never deleted. Its key would cover a later loss. */
+static void forgive_present(void *base, uint64_t key, struct row_path path, const struct agreed_row *row) {
+    (void)path;
+    base_drop(base, BASE_OWED, confirmed_key(key, row));
+}
+
+static void collect_owed(void *ctx, uint64_t key, const uint8_t *left, size_t size) {
+    struct confirmations *owed = ctx;
+    key_set_add(&owed->keys, key);
+    owed->left = MAX(owed->left, size == sizeof(owed->left) ? get_u64(left) : 0);
+}
+
+void confirm_retry(struct two_way_pass *pass) {
+    struct sync_base *base = &pass->sync->base;
+    struct confirmations owed = {0};
+    if (base_count(base, BASE_OWED) == 0 || pass->sync->params.options->dry_run) {
+        return;
+    }
+    rows_each(base, BASE_AGREED, forgive_present, base);
+    base_each(base, BASE_OWED, collect_owed, &owed);
+    const int rc = share(pass, &owed);
+    key_set_clear(&owed.keys);
+    if (rc == 0 || rc == SHOAL_ERR_DENIED) {
+        base_sweep(base, BASE_OWED);
+    } else if (pass->hooks.failed) {
+        pass->hooks.failed(pass->hooks.ctx, CONFIRMED_PATH);
+        return;
+    }
+    if (rc != 0) {
+        cli_warning("the confirmation is not stored, so other machines may hold these deletions: %s%s",
+                    shoal_status_text(rc), rc == SHOAL_ERR_DENIED ? "" : "; each sync tries again");
+    }
 }
 
 /* A login that may only read cannot drop keys. It ignores this version of the record instead. */

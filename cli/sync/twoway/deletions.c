@@ -8,6 +8,8 @@
 #include "crypto/minmax.h"
 #include "node/base/clutter.h"
 
+#define BLIND_MS 3600000 /* for a user to repair a directory, before the old paths of its files go to the trash */
+
 struct deletion {
     uint64_t content;
     uint64_t time_ns; /* on the side that has deleted it */
@@ -143,7 +145,8 @@ static uint64_t name_of(const struct tree_entry *file) {
 
 /* After an I/O error, the old path of a moved file may have the last copy (I23). A directory without access counts
  * only if it has no row, because it may then be a renamed one. A known one is like an excluded directory. */
-static bool may_hide_moves(const struct merge *m, const struct merge_item *item, const struct tree_entry *entry) {
+static bool may_hide_moves(const struct merge *m, const struct merge_item *item) {
+    const struct tree_entry *entry = item_entry(item);
     if (!entry->is_directory || entry->state != ENTRY_UNREADABLE || clutter_is_path(entry->path)) {
         return false;
     }
@@ -151,11 +154,34 @@ static bool may_hide_moves(const struct merge *m, const struct merge_item *item,
     return !is_denied || !base_has(m->base, BASE_AGREED, item->key);
 }
 
+/* If no file is missing, none has moved there. The directory then delays no later deletion. */
+bool merge_date_failures(struct merge *m, bool is_whole, uint64_t wall_ms) {
+    const size_t known = base_count(m->base, BASE_UNREADABLE);
+    bool lacks_nothing = is_whole;
+    for (const struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        lacks_nothing &= !is_deletion(item);
+    }
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        if (!may_hide_moves(m, item)) {
+            base_drop(m->base, BASE_UNREADABLE, item->key);
+            continue;
+        }
+        if (lacks_nothing) {
+            base_put(m->base, BASE_UNREADABLE, item->key, &(const uint64_t){0}, sizeof(uint64_t));
+        }
+        item->hides_moves = base_age_ms(m->base, BASE_UNREADABLE, item->key, wall_ms) < BLIND_MS;
+    }
+    if (is_whole) {
+        base_sweep(m->base, BASE_UNREADABLE);
+    }
+    return !is_whole && base_count(m->base, BASE_UNREADABLE) > known;
+}
+
 /* A file that waits for a name, or that the local disk refuses, must not keep the old one from making way. */
 static void note_item(struct judgement *j, const struct merge_item *item) {
     const enum side target = step_target(j->step);
     const struct tree_entry *source = item->entry[other_side(target)];
-    j->is_blind |= source && may_hide_moves(j->merge, item, source);
+    j->is_blind |= item->hides_moves && target == SIDE_STORED;
     if (!source || source->is_directory || item->state == ITEM_LEFT_OUT || step_deletes(item->step)) {
         return;
     }

@@ -140,10 +140,12 @@ void ignore_drop(struct ignore_rules *rules);
 void ignore_release(struct ignore_state *state);
 
 /* confirm.c */
-int confirm_load(struct two_way_pass *pass);                               /* into `confirmed` */
-void confirm_begin(struct two_way_pass *pass);                             /* after the listings */
-int confirm_share(struct two_way_pass *pass, struct confirmations *given); /* returns a status of libshoal */
-void confirm_drop_returned(struct two_way_pass *pass);                     /* before the next confirm_load */
+int confirm_load(struct two_way_pass *pass);   /* into `confirmed` */
+void confirm_begin(struct two_way_pass *pass); /* after the listings */
+/* If the folder does not take the keys, the base keeps them for confirm_retry, which follows the deletions. */
+bool confirm_share_or_owe(struct two_way_pass *pass, struct confirmations *given);
+void confirm_retry(struct two_way_pass *pass);
+void confirm_drop_returned(struct two_way_pass *pass); /* before the next confirm_load */
 
 /* evidence.c. `connections` is shoal_connections from before the listing or the puts. */
 int evidence_check(struct two_way_pass *pass, uint64_t connections);
@@ -226,7 +228,7 @@ struct stored_record {
 int store_read_record(struct two_way_pass *pass, struct stored_record *record);
 /* Returns SHOAL_ERR_DENIED if the login may only read this file or space. The node would log each refused record as a
  * warning. */
-int store_check_rights(struct shoal *shoal, const char *name);
+int store_check_rights(struct shoal *shoal, const char *name, uint64_t *ret_login);
 /* Replaces the version that was read. Returns a status of libshoal. */
 int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content);
 

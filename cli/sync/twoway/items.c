@@ -202,23 +202,10 @@ static bool is_absent(const struct forgetting *f, struct row_path path) {
     return true;
 }
 
-static bool is_in_listed_subtree(const struct tree_scope *scope, const char *path) {
-    char above[PATH_MAX];
-    (void)snprintf(above, sizeof(above), "%s", path);
-    for (char *slash = strrchr(above, '/'); slash; slash = strrchr(above, '/')) {
-        *slash = '\0';
-        const struct tree_entry *listed = entries_find(&scope->paths, above, true);
-        if (listed && !listed->is_implied) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void forget_if_absent(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
     const struct forgetting *f = ctx;
     (void)row;
-    if ((scope_is_whole(f->scope) || is_in_listed_subtree(f->scope, path.path)) && is_absent(f, path)) {
+    if (scope_covers(f->scope, path.path) && is_absent(f, path)) {
         base_drop(f->base, f->kind, key);
     }
 }

@@ -80,6 +80,7 @@ struct merge_item {
     bool is_moved;      /* it is to be trashed, but the directory has it under a new path */
     bool is_source;     /* of another item */
     bool awaits_source; /* it is deferred, because the deletion of its old path may follow */
+    bool hides_moves;   /* it is an unreadable directory, into which any missing file may have moved */
     bool has_touched;   /* its local step may have had an effect */
     bool must_flush;    /* a local directory */
     bool must_repeat;   /* it is done, but needs a further pass */
@@ -215,6 +216,8 @@ bool merge_record(struct merge *m, bool has_bookmark);
 
 /* ---- deletions.c ---- */
 
+/* Sets `hides_moves`, in each pass. Returns whether a whole pass could clear a directory that has begun to fail. */
+bool merge_date_failures(struct merge *m, bool is_whole, uint64_t wall_ms);
 /* Holds the deletions that look like an accident, and delays those whose content has not reached its new path.
  * `busy_sizes` are those of the files that the background has yet to copy. */
 void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_set *busy_sizes, uint64_t now_ms);

@@ -7,8 +7,6 @@
 
 #include "cli/sync/twoway/status_internal.h"
 
-/* A two-way sync never halts, so its base stores the notices in the rows of that kind. */
-#define BASE_NOTICE BASE_HALT
 #define NOTICE_SIZE (1 + 2 * PATH_MAX)
 #define NOTICES_MAX 1000
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/term/interrupt.h"
+#include "cli/sync/half_saved.h"
 #include "cli/sync/twoway/status_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -153,6 +154,10 @@ bool pass_has_own_base(const struct two_way_pass *pass) {
 /* ---- the beginning ----------------------------------------------------------------------------------------------- */
 
 static void prepare_items(struct two_way_pass *pass) {
+    const bool watches = pass->sync->params.watches;
+    if (!watches) {
+        half_saved_defer(&pass->up, &pass->sync->base, BASE_HALF_SAVED);
+    }
     EACH_ITEM(item, pass) {
         for (enum side side = SIDE_LOCAL; side < SIDES && item->state == ITEM_NEW; side++) {
             struct tree_entry *entry = item->entry[side];
@@ -166,7 +171,8 @@ static void prepare_items(struct two_way_pass *pass) {
         }
         const bool is_deferred = item->entry[SIDE_LOCAL] && item->entry[SIDE_LOCAL]->hints.is_deferred;
         if (item->state == ITEM_NEW && (is_deferred || background_has_claimed(pass->sync, item->key))) {
-            item->state = ITEM_DEFERRED;
+            item->state = watches ? ITEM_DEFERRED : ITEM_BUSY;
+            item->cause = watches ? NULL : HALF_SAVED_TEXT;
         }
     }
 }
@@ -481,13 +487,11 @@ static void judge_deletions(struct two_way_pass *pass) {
 static int delete_and_confirm(struct two_way_pass *pass) {
     struct confirmations given = {.left = pass->merge.left, .deleter = pass->sync->identity};
     confirmed_find_given(&pass->merge, &given.keys);
-    (void)confirm_share(pass, &given);
+    const bool is_shared = confirm_share_or_owe(pass, &given);
     const int exit_code = run_steps(pass, true);
     given.deleter = 0;
-    const int rc = exit_code == CLI_DONE ? confirm_share(pass, &given) : 0;
-    if (rc != 0) {
-        cli_warning("the confirmation is not stored, so other machines may hold these deletions: %s",
-                    shoal_status_text(rc));
+    if (is_shared && exit_code == CLI_DONE) {
+        (void)confirm_share_or_owe(pass, &given);
     }
     key_set_clear(&given.keys);
     return exit_code;
@@ -514,11 +518,15 @@ static int run_deletions(struct two_way_pass *pass) {
 /* A user may have ignored a directory during the listing, and then deleted it. A step may change the shared rules. */
 int pass_run_deletions(struct two_way_pass *pass) {
     confirm_drop_returned(pass);
+    if (merge_date_failures(&pass->merge, !pass->up.is_partial, sys_wall_ms())) {
+        pass_repeat_whole(pass);
+    }
     TRY(ignore_review(pass));
     if (!pass->hooks.postponed && pass_has_own_base(pass)) {
         TRY(run_deletions(pass));
         TRY(ignore_review(pass));
     }
+    confirm_retry(pass);
     TRY(ignore_report_mistake(pass));
     return home_note_allow_empty(pass->sync);
 }

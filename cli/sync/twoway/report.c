@@ -187,12 +187,6 @@ static void print_json(const struct two_way_pass *last, bool is_up_to_date) {
     json_end(json);
 }
 
-static void print_count(uint64_t count, const char *what) {
-    if (count > 0) {
-        printf("; %" PRIu64 " %s", count, what);
-    }
-}
-
 void report_summary(const struct two_way_pass *last, bool is_complete) {
     const struct tree_options *options = options_of(last);
     const struct two_way_counts *sum = &last->sync->counts, *counts = &last->counts;
@@ -220,13 +214,13 @@ void report_summary(const struct two_way_pass *last, bool is_complete) {
     format_size(sum->size, text);
     printf("%" PRIu64 " stored, %" PRIu64 " fetched, %s; %" PRIu64 " unchanged", sum->stored, sum->fetched, text,
            sum->unchanged);
-    print_count(sum->removed, "removed");
-    print_count(sum->trashed, "moved to the trash");
-    print_count(conflicts, "in conflict");
-    print_count(counts->held, "held");
-    print_count(last->up.ignored, "ignored");
-    print_count(counts->skipped, "left out");
-    print_count(counts->failed, "failed");
+    transfer_print_count(sum->removed, "removed");
+    transfer_print_count(sum->trashed, "moved to the trash");
+    transfer_print_count(conflicts, "in conflict");
+    transfer_print_count(counts->held, "held");
+    transfer_print_count(last->up.ignored, "ignored");
+    transfer_print_count(counts->skipped, "left out");
+    transfer_print_count(counts->failed, "failed");
     puts(is_complete ? "" : "; the rest was not tried");
 }
 

@@ -5,6 +5,13 @@
 #include "cli/tree/plan/base.h"
 #include "crypto/digest.h"
 
+/* A two-way sync stores these in the kinds of row that only a one-way sync uses otherwise. Each release reads those. */
+#define BASE_NOTICE BASE_HALT        /* see notices.c */
+#define BASE_HALF_SAVED BASE_STAMPS  /* see cli/sync/half_saved.h */
+#define BASE_UNREADABLE BASE_CLEARED /* for a directory: since when it may hide moves, or 0 */
+#define BASE_OWED \
+    BASE_MIRROR_STAMPS /* for a confirmed_key that the folder has not taken yet: the files that were left */
+
 enum side { SIDE_LOCAL, SIDE_STORED, SIDES };
 
 static inline enum side other_side(enum side side) {

@@ -235,22 +235,6 @@ static void note_item(struct sync_status *status, const struct two_way_pass *pas
     trouble->incoming_bytes = trouble->is_incoming ? item->entry[SIDE_STORED]->size : 0;
 }
 
-static bool is_in_scope(const struct tree_scope *scope, const char *path) {
-    char above[PATH_MAX];
-    if (scope_is_whole(scope) || entries_find(&scope->paths, path, true)) {
-        return true;
-    }
-    (void)snprintf(above, sizeof(above), "%s", path);
-    for (char *slash = strrchr(above, '/'); slash; slash = strrchr(above, '/')) {
-        *slash = '\0';
-        const struct tree_entry *listed = entries_find(&scope->paths, above, true);
-        if (listed && !listed->is_implied) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A path within the scope that has no item is gone. The listings of a pass in the background are old, so it judges only
  * its own paths. */
 void status_note_problems(struct two_way_pass *pass) {
@@ -260,7 +244,8 @@ void status_note_problems(struct two_way_pass *pass) {
     }
     struct sync_status *status = lock(pass->sync);
     HASH_ITER(hh, status->troubles, trouble, next) {
-        trouble->is_over = !pass->is_background && is_in_scope(&pass->scope, trouble->path);
+        const bool is_named = entries_find(&pass->scope.paths, trouble->path, true) != NULL;
+        trouble->is_over = !pass->is_background && (is_named || scope_covers(&pass->scope, trouble->path));
     }
     EACH_ITEM(item, pass) {
         if (!pass->is_background || key_set_has(&pass->claimed, item->key)) {

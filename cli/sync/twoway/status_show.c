@@ -127,8 +127,9 @@ static void print_advice(enum sync_problem kind, const char *directory, const ch
         printf("    shoal logout %s\n", SHELL_WORD(login));
         printf("    shoal login --as %s <TICKET\n", SHELL_WORD(login));
     } else if (kind == SYNC_HOLD) {
-        printf("  To copy them back: shoal sync --two-way --restore-held %s\n", SHELL_WORD(directory));
-        printf("  To delete them:    shoal sync --two-way --allow-empty %s\n", SHELL_WORD(directory));
+        const struct cli_args none = {0}; /* The directory remembers its swarm. */
+        printf("  To copy them back: %s\n", SHELL_COMMAND(&none, "sync --two-way --restore-held", directory));
+        printf("  To delete them:    %s\n", SHELL_COMMAND(&none, "sync --two-way --allow-empty", directory));
     } else if (kind == SYNC_SPACE) {
         puts("  Free some space. To keep a directory off this machine, add its path to " IGNORE_OWN_PATH ",");
         puts("  sync once, and then delete it here.");

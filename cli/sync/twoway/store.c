@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli/lib/shoal_gateway.h"
+#include "cli/status/sync_summary.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/sync/twoway/internal.h"
 #include "crypto/check.h"
@@ -35,13 +36,13 @@ static int open_as_listed(struct tree_file *file) {
     if (file->entry->run.is_stale) {
         return CLI_FAILED;
     }
-    TRY(tree_file_open(file));
+    const int exit_code = tree_file_open(file);
     file->entry->run.is_stale = !is_still_as_listed(pass, item, file->upload.fd);
     file->upload.expects_race = true;
     if (item->mode != MODE_UNKNOWN) {
         file->attributes.mode = (file->attributes.mode & ~(uint32_t)ALLPERMS) | item->mode;
     }
-    return file->entry->run.is_stale ? CLI_FAILED : CLI_DONE;
+    return file->entry->run.is_stale ? CLI_FAILED : exit_code;
 }
 
 static int put_item(struct two_way_pass *pass, struct pool_worker *worker, struct merge_item *item) {
@@ -189,15 +190,17 @@ static bool may_write(const struct shoal_client *rights, const char *name) {
     return rights->access != SHOAL_ACCESS_READ;
 }
 
-int store_check_rights(struct shoal *shoal, const char *name) {
+int store_check_rights(struct shoal *shoal, const char *name, uint64_t *ret_login) {
     const struct shoal_client *rights;
+    *ret_login = 0;
     if (!shoal_is_remote(shoal)) {
         return 0;
     }
     struct shoal_op *op = shoal_op_set_timeout(shoal_rights(shoal), RIGHTS_TIMEOUT_MS);
     int rc = shoal_rights_result(op, &rights);
-    if (rc == 0 && !may_write(rights, name)) {
-        rc = SHOAL_ERR_DENIED;
+    if (rc == 0) {
+        *ret_login = sync_login_id(rights);
+        rc = may_write(rights, name) ? 0 : SHOAL_ERR_DENIED;
     }
     shoal_op_free(op);
     return rc;
@@ -206,7 +209,7 @@ int store_check_rights(struct shoal *shoal, const char *name) {
 int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content) {
     char name[RECORD_NAME_SIZE];
     struct shoal *shoal = pass->up.target_side.shoal;
-    if (store_check_rights(shoal, name_of_record(pass, record, name)) == SHOAL_ERR_DENIED) {
+    if (store_check_rights(shoal, name_of_record(pass, record, name), &(uint64_t){0}) == SHOAL_ERR_DENIED) {
         return SHOAL_ERR_DENIED;
     }
     const struct shoal_change_options *options =

@@ -25,10 +25,8 @@ struct user_process {
 };
 
 static char *join_variable(const char *name, const char *value) {
-    const size_t size = strlen(name) + strlen(value) + sizeof("=");
-    char *text = malloc(size);
-    CHECK(text);
-    (void)snprintf(text, size, "%s=%s", name, value);
+    char *text;
+    CHECK(asprintf(&text, "%s=%s", name, value) >= 0);
     return text;
 }
 

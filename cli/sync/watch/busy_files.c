@@ -49,7 +49,7 @@ void busy_files_defer(struct mirror *mirror, const struct transfer *t, struct tr
                 t->from, entry->path, PACING_IDLE_MINUTES);
     } else {
         cli_log("sync: %s/%s has shrunk and is still open, so its copy stays until it is closed, or for %d hours",
-                t->from, entry->path, PACING_CLOSE_WAIT_HOURS);
+                t->from, entry->path, LIVE_CLOSE_WAIT_HOURS);
     }
 }
 

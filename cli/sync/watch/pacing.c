@@ -14,11 +14,9 @@
 #define COPIES_MAX 8    /* Both delays have reached their limit by then. */
 #define CLOSED_DELAY_MS 1000
 #define CLOSED_BYTES_PER_MS 100 /* A closed file waits no longer than its transfer would take at this rate. */
-#define CLOSE_WAIT_MS ((uint64_t)PACING_CLOSE_WAIT_HOURS * 3600000)
-#define CLOSE_POLL_MS 30000 /* A close through another hard link causes no event. */
+#define CLOSE_POLL_MS 30000     /* A close through another hard link causes no event. */
 #define FORGET_MS (2 * (uint64_t)PACING_DELAY_MAX_MS)
 #define SWEEP_MS 10000    /* by which a row may be forgotten late, so that an idle mirror rarely reads the table */
-#define EDIT_SHARE 16     /* of its size, by which a file with unknown writers may shrink without a wait */
 #define ROTATION_MS 60000 /* for the successor of a moved file to appear */
 
 struct paced_file {
@@ -169,7 +167,7 @@ static enum pacing_verdict wait_until(struct paced_file *file, uint64_t due_ms, 
 static enum pacing_verdict wait_for_close(struct paced_file *file, uint64_t since_ms, uint64_t now_ms) {
     const bool begins = file->close_by_ms == NEVER;
     if (begins) {
-        file->close_by_ms = now_ms + CLOSE_WAIT_MS;
+        file->close_by_ms = now_ms + LIVE_CLOSE_WAIT_MS;
     }
     const enum pacing_verdict verdict =
         wait_until(file, MIN(now_ms + CLOSE_POLL_MS, file->close_by_ms), since_ms, now_ms);
@@ -183,9 +181,7 @@ static bool may_be_open(const struct paced_file *file, const struct paced_change
     if (file && file->is_open) {
         return true;
     }
-    /* Nothing shows a writer on another machine. A file that is written anew starts small, unlike an edited one. */
-    const uint64_t edit_max = MAX(change->copy.size / EDIT_SHARE, 1);
-    return !change->seems_complete && change->size + edit_max < change->copy.size;
+    return !change->seems_complete && live_seems_begun_anew(change->size, change->copy.size);
 }
 
 enum pacing_verdict pacing_judge(struct pacing *p, const struct paced_change *change, uint64_t now_ms) {

@@ -10,7 +10,6 @@
 #include "cli/tree/disk/live_files.h"
 
 #define PACING_DELAY_MAX_MS 600000
-#define PACING_CLOSE_WAIT_HOURS 6 /* A truncated log may never be closed. */
 #define PACING_IDLE_MINUTES 10
 #define PACING_IDLE_MS ((uint64_t)PACING_IDLE_MINUTES * 60000)
 

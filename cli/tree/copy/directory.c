@@ -194,8 +194,8 @@ static int open_regular(struct tree_file *file) {
         return fail_to_open(file, errno);
     }
     warn_of_database(file);
-    const struct tree_pass *pass = file->side->transfer->pass;
-    if (pass && pass->repeats && live_is_rewritten(file->side->root, entry, &upload->opened)) {
+    const bool is_sync = options->plan.skip_unchanged && !file->side->tree->is_scratch;
+    if (is_sync && live_is_rewritten(file->side->root, entry, &upload->opened)) {
         return fail_file(file, "it is being written anew, so it is not stored yet");
     }
     uint32_t mode = metadata_mode_of(&upload->opened);

@@ -560,9 +560,9 @@ static void print_json_summary(const struct transfer *t) {
     json_end(&writer);
 }
 
-static void print_count(unsigned long long count, const char *what) {
+void transfer_print_count(uint64_t count, const char *what) {
     if (count > 0) {
-        printf("; %llu %s", count, what);
+        printf("; %" PRIu64 " %s", count, what);
     }
 }
 
@@ -579,13 +579,13 @@ static void print_summary(const struct transfer *t) {
     if (options->skip_unchanged) {
         printf("; %" PRIu64 " unchanged", t->plan.unchanged);
     }
-    print_count(t->plan.kept_newer, "newer and kept");
-    print_count(t->plan.kept_existing, "kept");
-    print_count(t->removed, "removed");
-    print_count(t->trashed, "moved to the trash");
-    print_count(t->ignored, "ignored");
-    print_count(t->skipped, "left out");
-    print_count(t->failed, "failed");
+    transfer_print_count(t->plan.kept_newer, "newer and kept");
+    transfer_print_count(t->plan.kept_existing, "kept");
+    transfer_print_count(t->removed, "removed");
+    transfer_print_count(t->trashed, "moved to the trash");
+    transfer_print_count(t->ignored, "ignored");
+    transfer_print_count(t->skipped, "left out");
+    transfer_print_count(t->failed, "failed");
     puts(t->gave_up != CLI_DONE ? "; the rest was not tried" : "");
 }
 

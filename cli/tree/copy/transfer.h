@@ -103,6 +103,7 @@ bool transfer_accept_vanished(const struct transfer *t, struct tree_entry *entry
 void transfer_fail(struct transfer *t, struct tree_entry *entry);
 /* Gives the pass this thread's last error, unless it has one. Thread-safe. */
 void transfer_note_error(struct transfer *t, int exit_code);
+void transfer_print_count(uint64_t count, const char *what); /* continues a summary, unless the count is 0 */
 /* Prints the summary and returns the exit code of the command. */
 int transfer_finish(struct transfer *t);
 

@@ -38,8 +38,8 @@ struct tree_pass {
     const struct tree_path *paths;
     size_t path_count;
     int interrupt_fd; /* as for cli_connect */
-    /* The caller repeats a failed pass, and runs another after each change. A pass may then delete files to make room,
-     * and leaves out a file that has shrunk since the listing. */
+    /* The caller repeats a failed pass, and runs another after each change. A pass may then delete files to make room.
+     */
     bool repeats;
     bool is_complete; /* `paths` has all that have failed earlier */
     /* Receives, at the end, each path that still differs because of an error; "" is the whole tree. May be NULL. */

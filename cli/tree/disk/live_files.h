@@ -5,7 +5,17 @@
 #include <sys/stat.h>
 
 #include "cli/tree/plan/entries.h"
+#include "crypto/minmax.h"
 #include "node/system/file_tree.h"
+
+#define LIVE_CLOSE_WAIT_HOURS 6 /* for an open file that has shrunk; a truncated log may never be closed */
+#define LIVE_CLOSE_WAIT_MS ((uint64_t)LIVE_CLOSE_WAIT_HOURS * 3600000)
+#define LIVE_EDIT_SHARE 16 /* of its size, by which an edit may shrink a file */
+
+/* Nothing shows a writer on another machine. A file that is written anew starts small, unlike an edited one. */
+static inline bool live_seems_begun_anew(uint64_t size, uint64_t copy_size) {
+    return size + MAX(copy_size / LIVE_EDIT_SHARE, 1) < copy_size;
+}
 
 /* Whether any process has this regular file open for writing. That needs a local file system, and the
  * file's owner or CAP_LEASE. */

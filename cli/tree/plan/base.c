@@ -220,6 +220,16 @@ void base_sweep(struct sync_base *base, enum base_kind kind) {
     }
 }
 
+uint64_t base_age_ms(struct sync_base *base, enum base_kind kind, uint64_t key, uint64_t now_ms) {
+    uint8_t since[sizeof(now_ms)];
+    if (!base_get(base, kind, key, since, sizeof(since)) || get_u64(since) > now_ms) {
+        put_u64(since, now_ms);
+        base_put(base, kind, key, since, sizeof(since));
+    }
+    base_keep(base, kind, key);
+    return now_ms - get_u64(since);
+}
+
 void base_doubt(struct sync_base *base) {
     base_release(base);
     base->is_corrupt = true;

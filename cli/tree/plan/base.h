@@ -13,10 +13,12 @@
 
 /* The numbers are stored. A key is 0, a base_path_key, or the first 8 bytes of a swarm's id. */
 enum base_kind {
-    BASE_DIRECTORY,      /* the absolute path of the local side, preferably the target, with its final zero */
-    BASE_DEVICE,         /* its file system */
+    BASE_DIRECTORY,      /* the absolute path of the local side, preferably the target, with its final zero.
+                          * Key 1 has a hash of the source. */
+    BASE_DEVICE,         /* its file system; key 1 has the birth time of that one's top directory */
     BASE_COMPARED,       /* a single run (key 0) or a mirror (1) has compared the whole trees; if 0.7.0 has, its time.
-                          * Key 2 has their sizes while the target keeps files that new ones have replaced. */
+                          * Key 2 has their sizes while the target keeps files that new ones have replaced.
+                          * Key 3: the stamps of earlier runs may have been dropped. Key 4: the target has returned since. */
     BASE_STAMPS,         /* for a path: its source and its copy when they were last equal */
     BASE_MIRROR_STAMPS,  /* the same for a mirror, which must notice what a single run has accepted */
     BASE_HELD,           /* for a path: its deletion is held back */
@@ -77,6 +79,8 @@ void base_drop(struct sync_base *base, enum base_kind kind, uint64_t key);
 /* base_sweep drops the rows of a kind that base_keep has not named since the last sweep. */
 void base_keep(struct sync_base *base, enum base_kind kind, uint64_t key);
 void base_sweep(struct sync_base *base, enum base_kind kind);
+/* For rows that are times since 1970. Keeps the row, or adds it with the present time, and returns its age. */
+uint64_t base_age_ms(struct sync_base *base, enum base_kind kind, uint64_t key, uint64_t now_ms);
 /* Replaces the rows of a base that cannot be trusted by the most cautious ones. */
 void base_doubt(struct sync_base *base);
 

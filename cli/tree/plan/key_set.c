@@ -37,18 +37,6 @@ bool key_set_has(struct key_set *set, uint64_t key) {
     return bsearch(&key, set->keys, set->count, sizeof(key), compare_keys) != NULL;
 }
 
-size_t key_set_count_distinct(struct key_set *set) {
-    if (set->count == 0) {
-        return 0;
-    }
-    key_set_sort(set);
-    size_t count = 1;
-    for (size_t i = 1; i < set->count; i++) {
-        count += set->keys[i] != set->keys[i - 1];
-    }
-    return count;
-}
-
 void key_set_clear(struct key_set *set) {
     free(set->keys);
     *set = (struct key_set){0};

@@ -15,7 +15,6 @@ struct key_set {
 void key_set_add(struct key_set *set, uint64_t key);
 void key_set_sort(struct key_set *set); /* The set must not be empty. */
 bool key_set_has(struct key_set *set, uint64_t key);
-size_t key_set_count_distinct(struct key_set *set);
 void key_set_clear(struct key_set *set);
 
 #endif

@@ -2,6 +2,7 @@
 #include "cli/tree/plan/scope.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "node/base/name_escape.h"
@@ -72,6 +73,22 @@ void scope_make_whole(struct tree_scope *s) {
 bool scope_is_covered(const struct tree_entry *path) {
     for (const struct tree_entry *above = path->parent; above; above = above->parent) {
         if (!above->is_implied) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool scope_covers(const struct tree_scope *s, const char *path) {
+    char above[PATH_MAX];
+    if (scope_is_whole(s)) {
+        return true;
+    }
+    (void)snprintf(above, sizeof(above), "%s", path);
+    for (char *slash = strrchr(above, '/'); slash; slash = strrchr(above, '/')) {
+        *slash = '\0';
+        const struct tree_entry *listed = entries_find(&s->paths, above, true);
+        if (listed && !listed->is_implied) {
             return true;
         }
     }

@@ -27,6 +27,8 @@ bool scope_is_whole(const struct tree_scope *s);
 void scope_make_whole(struct tree_scope *s);
 /* Whether this entry of `paths` lies in a subtree that is listed anyway. */
 bool scope_is_covered(const struct tree_entry *path);
+/* Whether any path lies below one whose subtree is listed. */
+bool scope_covers(const struct tree_scope *s, const char *path);
 /* Whether the scope may leave out entries of this directory. */
 bool scope_is_partial(const struct tree_scope *s, const char *directory);
 /* Takes the listings of a partial scope. Returns true if they do not suffice; the scope has then grown. */

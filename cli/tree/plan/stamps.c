@@ -7,11 +7,9 @@
 #include "crypto/minmax.h"
 #include "node/base/time_units.h"
 
-#define DEVICE_SHIFT 32 /* Inode numbers rarely reach these bits of a key. */
-#define SECTOR_SIZE 512
-#define IMAGE_SIZE_MIN (256 * 1024)            /* VeraCrypt's smallest container is a little larger. */
-#define SNAPSHOT_PAUSE_NS (60 * NS_PER_SECOND) /* No snapshot takes this long from one file to the next. */
-#define TICK_MAX_NS (20 * NS_PER_MS)           /* of the clock from which a file system takes its times */
+#define STAMPS_DROPPED 3 /* keys of BASE_COMPARED */
+#define TARGET_ROTATES 4
+#define TICK_MAX_NS (20 * NS_PER_MS) /* of the clock from which a file system takes its times */
 
 struct stamp_pair {
     struct file_stamp source, copy; /* all zeros if one is unknown */
@@ -45,6 +43,9 @@ static bool matches(const struct tree_past *past, struct file_stamp stamp, const
 static enum entry_history history_without_row(const struct plan_input *in, const struct tree_entry *entry) {
     const struct tree_past *past = in->past;
     uint64_t compared_ms = 0;
+    if (!past->is_mirror && base_has(&past->base, BASE_COMPARED, STAMPS_DROPPED)) {
+        return HISTORY_OTHER_COPY; /* Either side may have been edited, and --update then keeps the copy. */
+    }
     if (!base_has(&past->base, BASE_COMPARED, past->is_mirror) || !(past->is_mirror || plan_keeps_names(in->options))) {
         return HISTORY_UNKNOWN;
     }
@@ -59,11 +60,14 @@ static enum entry_history history_by_row(const struct tree_past *past, enum base
     if (!base_get(&past->base, kind, key, &row, sizeof(row))) {
         return HISTORY_UNKNOWN;
     }
-    const bool is_linked = entry->counterpart->link_count > 1; /* Each snapshot with `cp -al` changes its ctime. */
-    if (!is_linked && !matches(past, row.copy, entry->counterpart)) {
+    /* A snapshot with `cp -al` changes the ctime of the copy. That must not make --update keep it from a known edit. */
+    const bool yields = entry->counterpart->link_count > 1 && !matches(past, row.source, entry);
+    if (!yields && !matches(past, row.copy, entry->counterpart)) {
         return is_known(row.copy) ? HISTORY_OTHER_COPY : HISTORY_OTHER_SOURCE;
     }
-    if (!matches(past, row.source, entry)) {
+    /* Nor must a snapshot of the source make it give up a copy that it has kept. */
+    const bool stays_kept = row.is_kept && entry->link_count > 1;
+    if (!stays_kept && !matches(past, row.source, entry)) {
         return HISTORY_OTHER_SOURCE;
     }
     return row.is_kept ? HISTORY_KEPT_COPY : HISTORY_SAME;
@@ -87,96 +91,21 @@ static enum entry_history find_history(const struct plan_input *in, const struct
     return own;
 }
 
-/* ---- new links ---- */
-
-static bool find_row(const struct tree_past *past, const struct tree_entry *entry, struct stamp_pair *ret_row) {
-    if (entry->is_directory) {
-        return false;
-    }
-    return base_get(&past->base, stamps_of(past), base_path_key(entry->path), ret_row, sizeof(*ret_row));
+void stamps_note_dropped(struct sync_base *base) {
+    base_put(base, BASE_COMPARED, STAMPS_DROPPED, "", 0);
 }
 
-static bool may_have_new_link(const struct tree_past *past, const struct tree_entry *entry, struct file_stamp stamp) {
-    if (entry->link_count <= 1 || !entry->counterpart) {
-        return false;
-    }
-    return get_u64(stamp.bytes) == entry->inode && !matches(past, stamp, entry);
+bool stamps_show_rotation(const struct sync_base *base) {
+    return base_has(base, BASE_COMPARED, TARGET_ROTATES);
 }
-
-static bool may_be_disk_image(const struct tree_entry *entry) {
-    return entry->size >= IMAGE_SIZE_MIN && entry->size % SECTOR_SIZE == 0;
-}
-
-/* A snapshot with `cp -al` changes the ctime of every file, and rotation keeps the number of links. An edit changes the
- * ctime under all names of one file, so this counts inodes. */
-static bool shows_snapshot(const struct plan_input *in) {
-    struct key_set known = {0}, changed = {0};
-    if (in->is_partial) {
-        return false; /* The scope may consist of the edited files. */
-    }
-    for (size_t i = 0; i < in->source->count; i++) {
-        const struct tree_entry *entry = in->source->all[i];
-        struct stamp_pair row;
-        if (!find_row(in->past, entry, &row)) {
-            continue;
-        }
-        const uint64_t key = entry->inode ^ (entry->device << DEVICE_SHIFT);
-        key_set_add(&known, key);
-        if (may_have_new_link(in->past, entry, row.source)) {
-            key_set_add(&changed, key);
-        }
-    }
-    const size_t changed_count = key_set_count_distinct(&changed);
-    const bool are_most = changed_count > 1 && changed_count > key_set_count_distinct(&known) / 2;
-    key_set_clear(&known);
-    key_set_clear(&changed);
-    return are_most;
-}
-
-/* Returns the last ctime of the series that has changed most files. */
-static uint64_t find_end_of_snapshot(const struct plan_input *in) {
-    struct key_set times = {0};
-    for (size_t i = 0; i < in->source->count; i++) {
-        const struct tree_entry *entry = in->source->all[i];
-        struct stamp_pair row;
-        if (find_row(in->past, entry, &row) && may_have_new_link(in->past, entry, row.source)) {
-            key_set_add(&times, entry->ctime_ns);
-        }
-    }
-    key_set_sort(&times);
-    size_t last = (times.count - 1) / 2;
-    while (last + 1 < times.count && times.keys[last + 1] - times.keys[last] < SNAPSHOT_PAUSE_NS) {
-        last++;
-    }
-    const uint64_t end_ns = times.keys[last];
-    key_set_clear(&times);
-    return end_ns;
-}
-
-/* A snapshot is no edit. It may hide one, so disk images are still compared. */
-static void accept_new_links(const struct plan_input *in) {
-    if (!shows_snapshot(in)) {
-        return;
-    }
-    const uint64_t end_ns = find_end_of_snapshot(in);
-    for (size_t i = 0; i < in->source->count; i++) {
-        const struct tree_entry *entry = in->source->all[i];
-        struct stamp_pair row;
-        if (may_be_disk_image(entry) || entry->ctime_ns > end_ns) {
-            continue;
-        }
-        if (find_row(in->past, entry, &row) && may_have_new_link(in->past, entry, row.source)) {
-            row.source = entry_stamp(entry);
-            record(in->past, base_path_key(entry->path), row);
-        }
-    }
-}
-
-/* ---- a run ---- */
 
 void stamps_mark(const struct plan_input *in) {
+    struct sync_base *base = &in->past->base;
+    const bool lacks_stamps = base_has(base, BASE_COMPARED, STAMPS_DROPPED) && base_count(base, BASE_STAMPS) == 0;
     plan_pair(in);
-    accept_new_links(in);
+    if (lacks_stamps && in->destination->count > 1) {
+        base_put(base, BASE_COMPARED, TARGET_ROTATES, "", 0);
+    }
     for (size_t i = 0; in->past->has_stamps && i < in->source->count; i++) {
         struct tree_entry *entry = in->source->all[i];
         if (!entry->is_directory && entry->counterpart) {

@@ -191,6 +191,11 @@ void oracle_base_harmed(bool is_gone) {
     o.saw_no_root &= !is_gone;
 }
 
+/* A run may then hold the deletions of an interrupted deployment. */
+void oracle_base_thinned(void) {
+    o.is_calm = false;
+}
+
 void oracle_disk_away(const char *prefix) {
     o.away = prefix;
     o.is_calm = false;

@@ -46,6 +46,7 @@ void oracle_user_edits_target(uint64_t content, bool is_hidden);
 void oracle_rules_spoiled(bool are_spoiled);
 void oracle_call_failed(void);
 void oracle_base_harmed(bool is_gone);
+void oracle_base_thinned(void);            /* The source has got many newer ones. */
 void oracle_disk_away(const char *prefix); /* "" for the whole source; NULL once it is back */
 /* The folder has lost the saves after this content. */
 void oracle_rolled_back(uint64_t last_content, bool is_recorded);

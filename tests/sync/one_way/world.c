@@ -24,6 +24,7 @@
 #define OLD_FILE_AGE_NS (86400 * NS_PER_SECOND)
 #define SETTLING_PASSES 6
 #define BUILD_FILES_MAX 10
+#define DATED_TARGETS 9 /* more than a source keeps */
 
 static const char *const paths[] = {"a",   "A",   "b",   "c",   "f",   "g",         "x.o",         "d",     "d/a",
                                     "d/b", "d/c", "d/f", "e/b", "e/c", ".DS_Store", "e/.DS_Store", "d/g/b", "d/g"};
@@ -34,7 +35,7 @@ static struct world {
     uint64_t contents, snapshot_contents, last_mtime_ns;
     uint64_t event_odds;    /* one in so many calls meets an event; 0: none does */
     bool dies_after_action; /* Random kills would rarely hit a run between a new hold and its end. */
-    bool is_running, is_dead, has_fault, has_snapshot, is_settled;
+    bool is_running, is_dead, has_fault, has_snapshot, is_settled, has_other_bases;
     const char *away;
     char marks[MODEL_FILES_MAX][MODEL_PATH_SIZE]; /* the source's changes that its mirror has yet to get */
     size_t mark_count;
@@ -306,7 +307,7 @@ static void harm_base(void) {
         model_log("the base is removed");
         disk_remove_state();
         oracle_base_harmed(true);
-    } else if (kind == 1 && disk_corrupt(MODEL_STATE "/shoal/mirrors")) {
+    } else if (kind == 1 && !w.has_other_bases && disk_corrupt(MODEL_STATE "/shoal/mirrors")) {
         model_log("the base is corrupted");
         oracle_base_harmed(false);
     } else {
@@ -325,6 +326,39 @@ static void restrict_access(void) {
             note_changes(&disk_side, &files, f->path);
         }
     }
+}
+
+/* as `cp -al` does */
+static void take_snapshot(void) {
+    struct model_listing files;
+    model_log("a user links each file into a snapshot");
+    model_now_ns += TIME_UNIT_NS;
+    disk_side.list(&files);
+    for (const struct model_file *f = files.files; f < files.files + files.count; f++) {
+        disk_link(f->path);
+    }
+}
+
+/* The models have one folder, so only the bases of these runs exist. The oracle expects all that it did before. */
+static void sync_to_dated_targets(void) {
+    const struct tree directory = tree_of_directory(MODEL_ROOT),
+                      folder = tree_of_folder(&(struct cli_args){0}, MODEL_FOLDER);
+    const uint64_t source_key = base_path_source_key(w.setup.source == &disk_side ? &directory : &folder);
+    char file[PATH_MAX];
+    model_log("the source is synced to other targets");
+    for (int i = 0; i < DATED_TARGETS; i++) {
+        struct sync_base base;
+        model_now_ns += NS_PER_SECOND;
+        (void)snprintf(file, sizeof(file), MODEL_STATE "/shoal/mirrors/%" PRIu64 BASE_SUFFIX, model_now_ns);
+        (void)base_path_make_room(file, source_key, false);
+        base_init(&base);
+        base_put(&base, BASE_STAMPS, 0, "", 0);
+        base_path_note_use(file, source_key, &base);
+        (void)base_file_save(file, &base);
+        base_release(&base);
+    }
+    w.has_other_bases = true;
+    oracle_base_thinned();
 }
 
 static void prepare_round(void) {
@@ -346,6 +380,9 @@ static void prepare_round(void) {
     }
     for (uint64_t i = model_draw(7); i > 0; i--) {
         act(one_in(6) ? w.setup.target : w.setup.source);
+    }
+    if (stores && !w.setup.disk.is_exfat && !w.setup.is_mirror && one_in(4)) {
+        take_snapshot();
     }
     if (folder_has_loss() && one_in(4)) {
         model_log("the loss is accepted");
@@ -529,6 +566,28 @@ static void run_with_spoiled_rules(void) {
     w.setup = usual;
 }
 
+static void run_during_a_save(void) {
+    const struct sync_setup usual = w.setup;
+    struct model_listing files, copies;
+    disk_side.list(&files);
+    folder_side.list(&copies);
+    const struct model_file *file = files.count > 0 ? &files.files[model_draw(files.count)] : NULL;
+    const struct model_file *copy = file ? listing_find(&copies, file->path) : NULL;
+    if (!copy || copy->content == 0) {
+        return;
+    }
+    model_log("a program begins to save %s", file->path);
+    disk_begin_save(file->path);
+    note_changes(&disk_side, &files, file->path);
+    w.setup.is_mirror = false;
+    w.event_odds = 0;
+    if (run_sync(false) == CLI_DONE) {
+        model_fail("a run succeeds, although a file is half saved");
+    }
+    w.setup = usual;
+    save_new(&disk_side, file->path);
+}
+
 static void run_seed(uint64_t seed) {
     bool is_halted = false;
     w = (struct world){.rounds_left = ROUNDS};
@@ -547,10 +606,15 @@ static void run_seed(uint64_t seed) {
         disk_refuses_state = false;
         if (one_in(10)) {
             harm_base();
+        } else if (!w.setup.updates && !w.away && one_in(16)) {
+            sync_to_dated_targets();
         }
         prepare_round();
         if (w.setup.rules && !w.away && one_in(10)) {
             run_with_spoiled_rules();
+        }
+        if (w.setup.source == &disk_side && !w.away && one_in(12)) {
+            run_during_a_save();
         }
         if (w.setup.deletes && !w.away && one_in(8)) {
             delete_held_files();

@@ -12,6 +12,7 @@
 #define FEW 5
 #define MANY 8
 #define CALLS_MAX 700 /* about those of a run */
+#define HOUR_NS (3600 * NS_PER_SECOND)
 #define ANNA 0
 #define BEN 1
 #define SLEEPER 2
@@ -244,6 +245,30 @@ static void standing_option_confirms_nothing(void) {
     expect_run(BEN, CLI_FAILED, "a script's deletion is not held");
 }
 
+static void confirmation_meets_a_full_folder(void) {
+    begin("the folder is too full for a confirmation", NO_WRITER);
+    const uint64_t time_ns = e.time_ns;
+    const bool files_return = one_in(2);
+    share_bulk();
+    folder_is_full = true;
+    confirm_deletion();
+    e.time_ns = time_ns;
+    for (size_t i = 0; files_return && i < MANY; i++) {
+        save_as(FOLDER, numbered("many", i), e.contents[i], SIZE);
+    }
+    (void)run(ANNA, false);
+    folder_is_full = false;
+    if (!files_return) {
+        (void)run_at_risk(ANNA, false);
+        expect_run(ANNA, CLI_DONE, "a quiet run fails");
+        expect_deletion(SLEEPER, 0);
+        return;
+    }
+    expect_run(ANNA, CLI_DONE, "a quiet run fails");
+    remove_files(FOLDER, "many", MANY);
+    expect_run(SLEEPER, CLI_FAILED, "a late confirmation covers a later loss");
+}
+
 static void record_is_corrupt(void) {
     begin("the record of confirmations is corrupt", NO_WRITER);
     share_bulk();
@@ -372,6 +397,63 @@ static void clutter_differs(void) {
     expect_files(FOLDER, "d/", 1, "clutter makes a conflict copy");
 }
 
+/* ---- stops, saves and failures ----------------------------------------------------------------------------------- */
+
+static void ctimes_change_after_a_stop(void) {
+    begin("a machine is stopped while changes arrive, and its files then get new ctimes", FOLDER);
+    save_files(FOLDER, "few", FEW);
+    save_files(FOLDER, "many", MANY);
+    run_all();
+    save_files(FOLDER, "many", MANY);
+    remove_files(FOLDER, "few", 2);
+    (void)run_at_risk(BEN, false);
+    model_now_ns += NS_PER_SECOND;
+    world_list(BEN, &e.files);
+    world_select(BEN);
+    for (const struct model_file *f = e.files.files; f < e.files.files + e.files.count; f++) {
+        if (is_of_user(f)) {
+            disk_side.change_mode(f->path, f->mode);
+        }
+    }
+    remove_files(FOLDER, "many", 2);
+}
+
+static void run_meets_a_save(void) {
+    begin("a single run meets a file that is half saved", NO_WRITER);
+    share_bulk();
+    oracle_need_not_survive(e.contents[0]);
+    world_select(ANNA);
+    disk_begin_save("many/0");
+    remove_path(ANNA, "few/0");
+    (void)run_at_risk(ANNA, false);
+    expect_run(ANNA, CLI_FAILED, "a half-saved file is stored");
+    expect_files(FOLDER, "few/", FEW - 1, "a half-saved file delays a deletion");
+    if (one_in(2)) {
+        model_now_ns += 6 * HOUR_NS;
+        expect_run(ANNA, CLI_DONE, "a file that is never closed is never stored");
+    }
+    save(ANNA, "many/0");
+    expect_run(ANNA, CLI_DONE, "a run after a save fails");
+}
+
+static void directory_keeps_failing(void) {
+    begin("a directory keeps failing, and a file elsewhere is deleted", NO_WRITER);
+    share_bulk();
+    save(ANNA, "d/b");
+    disk_hide("d", one_in(2) ? HIDING_DENIED : HIDING_BROKEN);
+    if (one_in(2)) {
+        (void)run(ANNA, false);
+        remove_path(ANNA, "few/0");
+    } else {
+        remove_path(ANNA, "few/0");
+        (void)run(ANNA, false);
+        expect_files(FOLDER, "few/", FEW, "a file that may have moved is removed at once");
+        model_now_ns += HOUR_NS;
+    }
+    expect_run(ANNA, CLI_FAILED, "an unreadable directory is no failure");
+    expect_files(FOLDER, "few/", FEW - 1, "a failing directory delays a deletion without end");
+}
+
 /* ---- renames ----------------------------------------------------------------------------------------------------- */
 
 static void rename_files(size_t side, size_t count) {
@@ -453,6 +535,12 @@ void episodes_run_one(void) {
         record_is_corrupt,      rules_precede_a_first_run, shared_rule_ends,        own_rule_begins_during_a_run,
         junk_meets_a_deletion,  clutter_differs,           renames_are_local,       rename_misses_an_edit,
         edit_precedes_a_rename, earlier_deletion_follows,  confirmations_meet_runs, rules_conflict};
+    static void (*const faults[])(void) = {confirmation_meets_a_full_folder, ctimes_change_after_a_stop,
+                                           run_meets_a_save, directory_keeps_failing};
     episodes[model_draw(COUNT_OF(episodes))]();
     world_settle();
+    if (one_in(2)) {
+        faults[model_draw(COUNT_OF(faults))]();
+        world_settle();
+    }
 }

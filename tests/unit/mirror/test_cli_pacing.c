@@ -75,7 +75,7 @@ TEST(a_file_that_is_never_closed_is_marked_and_copied_in_the_end) {
     assert_false(is_copied(&m));
     pacing_mark_due(&m.pacing, &dirty, m.now_ms);
     assert_null(dirty.fresh.marks);
-    m.now_ms += (uint64_t)PACING_CLOSE_WAIT_HOURS * HOUR_S * SECOND_MS;
+    m.now_ms += (uint64_t)LIVE_CLOSE_WAIT_HOURS * HOUR_S * SECOND_MS;
     pacing_mark_due(&m.pacing, &dirty, m.now_ms);
     assert_non_null(dirty.fresh.marks);
     assert_true(is_copied(&m));

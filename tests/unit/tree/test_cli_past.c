@@ -261,81 +261,20 @@ TEST(a_source_that_is_being_restored_is_held) {
     end(&c);
 }
 
-/* Each file has a character in `inodes`: a digit is its inode, and a dash stands for an inode of its own. */
-static void prepare_inodes(struct sync_case *c, const char *inodes, uint64_t size) {
-    char files[] = "abcdefgh";
-    files[strlen(inodes)] = '\0';
-    prepare(c, files, files);
-    for (size_t i = 1; i < c->source.count; i++) {
-        c->source.all[i]->size = c->target.all[i]->size = size;
-        c->source.all[i]->inode = isdigit(inodes[i - 1]) ? (uint64_t)inodes[i - 1] : i;
-    }
-}
-
-/* After a first run, the files with a digit get a link and a new ctime. Returns how many the next run compares. */
-static size_t count_compared_after_new_ctime(const char *inodes, uint64_t size, bool is_partial) {
-    struct sync_case c;
-    size_t count = 0;
-    begin(&c, PLAN_STORE, false);
-    prepare_inodes(&c, inodes, size);
-    (void)decide(&c);
-
-    prepare_inodes(&c, inodes, size);
-    c.input.is_partial = is_partial;
-    for (size_t i = 1; i < c.source.count; i++) {
-        if (isdigit(inodes[i - 1])) {
-            c.source.all[i]->link_count = 2;
-            c.source.all[i]->ctime_ns++;
-        }
-    }
-    (void)decide(&c);
-    for (size_t i = 1; i < c.source.count; i++) {
-        count += c.source.all[i]->hints.is_marked;
-    }
-    end(&c);
-    return count;
-}
-
-TEST(a_new_ctime_of_most_files_is_a_snapshot_if_they_are_linked) {
-    assert_int_equal(count_compared_after_new_ctime("123", 1000, false), 0);
-    assert_int_equal(count_compared_after_new_ctime("111123-", 1000, false), 0);
-}
-
-TEST(a_file_that_has_changed_after_a_slow_snapshot_is_compared) {
-    static const uint64_t seconds[] = {1, 3600, 3650, 3700, 3750, 3800, 7200};
+TEST(a_snapshot_with_hard_links_hides_no_edit) {
     struct sync_case c;
     begin(&c, PLAN_STORE, false);
-    prepare_inodes(&c, "1234567", 1000);
-    (void)decide(&c);
-
-    prepare_inodes(&c, "1234567", 1000);
+    (void)run(&c, "abc", "abc");
+    prepare(&c, "abc", "abc");
     for (size_t i = 1; i < c.source.count; i++) {
         c.source.all[i]->link_count = 2;
-        c.source.all[i]->ctime_ns += seconds[i - 1] * NS_PER_SECOND;
+        c.source.all[i]->ctime_ns++;
     }
     (void)decide(&c);
     for (size_t i = 1; i < c.source.count; i++) {
-        assert_int_equal(c.source.all[i]->hints.is_marked, i == c.source.count - 1);
+        assert_true(c.source.all[i]->hints.is_marked);
     }
     end(&c);
-}
-
-TEST(disk_images_are_compared_after_a_snapshot_however_many_they_are) {
-    assert_int_equal(count_compared_after_new_ctime("123", 1 << 20, false), 3);
-    assert_int_equal(count_compared_after_new_ctime("12345678", 1 << 20, false), 8);
-}
-
-TEST(one_edited_file_is_no_snapshot_however_many_names_it_has) {
-    assert_int_equal(count_compared_after_new_ctime("1", 1000, false), 1);
-    assert_int_equal(count_compared_after_new_ctime("111", 1000, false), 3);
-}
-
-TEST(edits_of_all_linked_files_are_no_snapshot_among_as_many_others) {
-    assert_int_equal(count_compared_after_new_ctime("123---", 1000, false), 3);
-}
-
-TEST(a_partial_pass_shows_no_snapshot) {
-    assert_int_equal(count_compared_after_new_ctime("123", 1000, true), 3);
 }
 
 TEST(a_new_mirror_takes_no_source_for_restored) {
@@ -552,12 +491,19 @@ TEST(a_new_base_removes_those_of_deleted_directories_but_not_of_mirrors_or_missi
     base_put(&base, BASE_DEVICE, 0, &(const uint64_t){UINT64_MAX}, sizeof(uint64_t));
     assert_true(base_file_save(path_in("usb.base", path), &base));
     base_release(&base);
+    sync_into("shelf.base", path_in("shelf", path));
+    assert_int_equal(rmdir(path), 0);
+    base_file_load(path_in("shelf.base", path), &base);
+    base_put(&base, BASE_DEVICE, 1, &(const uint64_t){1}, sizeof(uint64_t)); /* another disk with that device number */
+    assert_true(base_file_save(path, &base));
+    base_release(&base);
     sync_into("kept.base", top);
     sync_into("gone.base", path_in("gone", path));
     sync_into("mirror.base", path);
     assert_int_equal(rmdir(path), 0);
     sync_into("new.base", path_in("new", path));
     assert_int_equal(access(path_in("usb.base", path), F_OK), 0);
+    assert_int_equal(access(path_in("shelf.base", path), F_OK), 0);
     assert_int_equal(access(path_in("mirror.base", path), F_OK), 0);
     assert_int_equal(access(path_in("kept.base", path), F_OK), 0);
     assert_int_equal(access(path_in("gone.base", path), F_OK), -1);

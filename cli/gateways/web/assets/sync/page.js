@@ -10,8 +10,6 @@ import { badge, muted, pageHeader, placeholder } from '../ui/widgets.js';
 
 /** Each update lists the spaces of all arcs. */
 const INTERVAL_MS = 10_000;
-/** A machine that is offline, or whose login is revoked, cannot report that. */
-const RECENT_MS = 7 * 86_400_000;
 
 /** @param {SyncMachine} machine */
 function lastSyncCell({ last_sync: time }) {
@@ -20,9 +18,9 @@ function lastSyncCell({ last_sync: time }) {
 }
 
 /** @param {SyncMachine} machine */
-function stateCell({ readable, needs_attention: needsAttention, last_sync: time, state }) {
+function stateCell({ readable, needs_attention: needsAttention, state }) {
     if (readable && !needsAttention) {
-        return Date.now() - Date.parse(time ?? '') < RECENT_MS ? badge('ok', 'good') : badge('no recent sync', 'warn');
+        return badge(state, state === 'ok' ? 'good' : 'warn');
     }
     return [readable ? badge('needs attention', 'bad') : badge('unknown', 'warn'), h('small', {}, visible(state))];
 }
