@@ -8,7 +8,10 @@ need_previous
 idle='.stored + .fetched + .removed + .trashed + .sent == 0 and .conflicts == []'
 
 old_syncs() { # WHAT STATUS CONDITION DIRECTORY [OPTION...]
-    (SHOAL=$old && syncs "$@") || exit
+    local current="$SHOAL"
+    SHOAL=$old
+    syncs "$@"
+    SHOAL=$current
 }
 
 found 1 --arcs 4 --replicas 1

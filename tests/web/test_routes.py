@@ -1122,6 +1122,7 @@ class Coordination(Case):
     def test_machines_of_a_sync(self):
         (machine,) = reader.ok("GET /api/sync")["machines"]
         self.assertEqual([machine], shoal_json("sync", "--status"))
+        self.assertEqual([machine], admin.ok("GET /api/sync")["machines"])
         self.assertEqual(machine["state"], "2 deletions are held back")
 
     def test_jobs(self):

@@ -23,7 +23,7 @@ static bool visit_folder(struct web_request *r, const struct web_walked_space *w
     return true;
 }
 
-static void logins_arrived(struct web_request *r) {
+static void walk_folders(struct web_request *r) {
     static const char *const prefixes[] = {"", NULL};
     static const struct web_walk_kind kind = {.member = "machines",
                                               .prefixes = prefixes,
@@ -31,12 +31,20 @@ static void logins_arrived(struct web_request *r) {
                                               .limit = FOLDERS_MAX,
                                               .skips_empty = true,
                                               .visit = visit_folder};
+    web_walk(r, &kind);
+}
+
+static void logins_arrived(struct web_request *r) {
     if (web_has_result(r, sync_logins_read(r->op, r->state))) {
-        web_walk(r, &kind);
+        walk_folders(r);
     }
 }
 
 void web_route_sync(struct web_request *r) {
     (void)web_new_state(r, sizeof(struct sync_logins));
+    if (r->s3 || r->user->access != SHOAL_ACCESS_ADMIN) {
+        walk_folders(r);
+        return;
+    }
     web_follow(r, shoal_client_list(r->shoal), logins_arrived);
 }
