@@ -9,7 +9,7 @@ static void machines_arrived(struct web_request *r) {
     const struct shoal_key *key;
     int rc;
     while ((rc = shoal_key_next(r->op, &key)) == 0 && walk->counts[0]++ < SYNC_MACHINES_MAX) {
-        sync_machine_put_json(&r->json, walk->current->space.name, key);
+        sync_machine_put_json(&r->json, walk->current->space.name, key, walk->ctx);
     }
     walk->more |= rc == 0;
     const bool is_removed = rc == SHOAL_ERR_NOT_FOUND;
@@ -23,7 +23,7 @@ static bool visit_folder(struct web_request *r, const struct web_walked_space *w
     return true;
 }
 
-void web_route_sync(struct web_request *r) {
+static void walk_folders(struct web_request *r) {
     static const char *const prefixes[] = {"", NULL};
     static const struct web_walk_kind kind = {.member = "machines",
                                               .prefixes = prefixes,
@@ -32,4 +32,19 @@ void web_route_sync(struct web_request *r) {
                                               .skips_empty = true,
                                               .visit = visit_folder};
     web_walk(r, &kind);
+}
+
+static void logins_arrived(struct web_request *r) {
+    if (web_has_result(r, sync_logins_read(r->op, r->state))) {
+        walk_folders(r);
+    }
+}
+
+void web_route_sync(struct web_request *r) {
+    (void)web_new_state(r, sizeof(struct sync_logins));
+    if (r->s3 || r->user->access != SHOAL_ACCESS_ADMIN) {
+        walk_folders(r);
+        return;
+    }
+    web_follow(r, shoal_client_list(r->shoal), logins_arrived);
 }

@@ -2,12 +2,13 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cli/tree/plan/accident.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/sync/twoway/merge_internal.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/clutter.h"
+
+#define BLIND_MS 3600000 /* for a user to repair a directory, before the old paths of its files go to the trash */
 
 struct deletion {
     uint64_t content;
@@ -144,7 +145,8 @@ static uint64_t name_of(const struct tree_entry *file) {
 
 /* After an I/O error, the old path of a moved file may have the last copy (I23). A directory without access counts
  * only if it has no row, because it may then be a renamed one. A known one is like an excluded directory. */
-static bool may_hide_moves(const struct merge *m, const struct merge_item *item, const struct tree_entry *entry) {
+static bool may_hide_moves(const struct merge *m, const struct merge_item *item) {
+    const struct tree_entry *entry = item_entry(item);
     if (!entry->is_directory || entry->state != ENTRY_UNREADABLE || clutter_is_path(entry->path)) {
         return false;
     }
@@ -152,11 +154,34 @@ static bool may_hide_moves(const struct merge *m, const struct merge_item *item,
     return !is_denied || !base_has(m->base, BASE_AGREED, item->key);
 }
 
+/* If no file is missing, none has moved there. The directory then delays no later deletion. */
+bool merge_date_failures(struct merge *m, bool is_whole, uint64_t wall_ms) {
+    const size_t known = base_count(m->base, BASE_UNREADABLE);
+    bool lacks_nothing = is_whole;
+    for (const struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        lacks_nothing &= !is_deletion(item);
+    }
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        if (!may_hide_moves(m, item)) {
+            base_drop(m->base, BASE_UNREADABLE, item->key);
+            continue;
+        }
+        if (lacks_nothing) {
+            base_put(m->base, BASE_UNREADABLE, item->key, &(const uint64_t){0}, sizeof(uint64_t));
+        }
+        item->hides_moves = base_age_ms(m->base, BASE_UNREADABLE, item->key, wall_ms) < BLIND_MS;
+    }
+    if (is_whole) {
+        base_sweep(m->base, BASE_UNREADABLE);
+    }
+    return !is_whole && base_count(m->base, BASE_UNREADABLE) > known;
+}
+
 /* A file that waits for a name, or that the local disk refuses, must not keep the old one from making way. */
 static void note_item(struct judgement *j, const struct merge_item *item) {
     const enum side target = step_target(j->step);
     const struct tree_entry *source = item->entry[other_side(target)];
-    j->is_blind |= source && may_hide_moves(j->merge, item, source);
+    j->is_blind |= item->hides_moves && target == SIDE_STORED;
     if (!source || source->is_directory || item->state == ITEM_LEFT_OUT || step_deletes(item->step)) {
         return;
     }
@@ -220,24 +245,15 @@ static bool takes_all(const struct judgement *j) {
     return j->left == 0 && (j->confirmed == 0 || j->merge->confirmed->left > 0);
 }
 
-/* Temporary files come and go, and a move is no loss. So both the losses and the shrinking of the tree must be large.
- */
-static bool is_accident(const struct judgement *j, struct loss_memory *memory, uint64_t now_ms) {
-    const struct merge_options *options = &j->merge->options;
-    const uint64_t old_left = j->left - MIN(j->left, saturating_sub(j->created, j->moves));
-    if (memory->since_ms == 0 || now_ms - memory->since_ms >= ACCIDENT_MEMORY_MS ||
-        (memory->was_held && j->held == 0)) {
-        *memory = (struct loss_memory){.since_ms = now_ms};
-    }
-    memory->peak = MAX(memory->peak, old_left + j->counted_losses);
-    memory->lost += j->counted_losses;
-    const uint64_t lost = MIN(memory->lost, memory->peak - old_left);
-    if (j->losses == 0) {
-        return false;
-    }
-    const bool are_most = j->counted_losses > 0 && takes_most(j, lost, old_left);
-    const bool judges_share = options->holds || options->allows_empty;
-    return takes_all(j) || (judges_share && are_most);
+static uint64_t old_files_left(const struct judgement *j) {
+    return saturating_sub(j->left, saturating_sub(j->created, j->moves));
+}
+
+static bool is_accident(const void *ctx, uint64_t lost_earlier) {
+    const struct judgement *j = ctx;
+    const bool judges_share = j->merge->options.holds || j->merge->options.allows_empty;
+    const bool are_most = j->counted_losses > 0 && takes_most(j, j->counted_losses + lost_earlier, old_files_left(j));
+    return j->losses > 0 && (takes_all(j) || (judges_share && are_most));
 }
 
 /* The bulk may bring moved files or new ones, so only its end shows whether these losses are an accident. */
@@ -308,7 +324,12 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
     }
 
     const bool waits = must_await_bulk(j, busy_sizes);
-    const bool seems_accident = !waits && is_accident(j, memory, now_ms);
+    const struct loss_part part = {j->counted_losses, old_files_left(j)};
+    if (j->held == 0) {
+        memory->held_until_ms = 0;
+    }
+    const bool seems_accident = !waits && accident_judge(memory, part, is_accident, j, now_ms);
+    accident_note_pause(memory, now_ms);
     if (m->options.allows_empty) {
         m->is_confirming[step_target(j->step)] = j->ends_hold || (seems_accident && m->options.is_decision);
         m->left = j->left;
@@ -317,7 +338,6 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
     if (!waits && !seems_accident) {
         return;
     }
-    memory->was_held |= seems_accident;
     j->losses = 0;
     for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
         if (d->is_moved || d->is_confirmed || d->item->step != j->step) {

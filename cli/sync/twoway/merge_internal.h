@@ -6,6 +6,7 @@
 #ifndef SHOAL_TWOWAY_MERGE_H
 #define SHOAL_TWOWAY_MERGE_H
 
+#include "cli/tree/plan/accident.h"
 #include "cli/tree/plan/filter.h"
 #include "cli/tree/plan/key_set.h"
 #include "cli/tree/plan/scope.h"
@@ -79,18 +80,13 @@ struct merge_item {
     bool is_moved;      /* it is to be trashed, but the directory has it under a new path */
     bool is_source;     /* of another item */
     bool awaits_source; /* it is deferred, because the deletion of its old path may follow */
+    bool hides_moves;   /* it is an unreadable directory, into which any missing file may have moved */
     bool has_touched;   /* its local step may have had an effect */
     bool must_flush;    /* a local directory */
     bool must_repeat;   /* it is done, but needs a further pass */
     /* Of a directory, from the steps below it: */
     bool is_needed, is_pinned, has_ignored, awaits, holds, loses_stored, has_content;
     bool blocks[SIDES]; /* nothing can be written into it there */
-};
-
-/* What a watcher remembers of recent deletions, so that a slow `rm -r` counts as one. */
-struct loss_memory {
-    uint64_t peak, lost, since_ms;
-    bool was_held;
 };
 
 /* The record of a folder; see confirmed.c. */
@@ -220,6 +216,8 @@ bool merge_record(struct merge *m, bool has_bookmark);
 
 /* ---- deletions.c ---- */
 
+/* Sets `hides_moves`, in each pass. Returns whether a whole pass could clear a directory that has begun to fail. */
+bool merge_date_failures(struct merge *m, bool is_whole, uint64_t wall_ms);
 /* Holds the deletions that look like an accident, and delays those whose content has not reached its new path.
  * `busy_sizes` are those of the files that the background has yet to copy. */
 void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_set *busy_sizes, uint64_t now_ms);
