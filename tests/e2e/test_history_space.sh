@@ -26,8 +26,11 @@ expect 0 "a removal" shoal 2 rm tree/file
 expect 0 "the removal of the snapshot" shoal 2 snapshot rm tree held
 wait_for 30 "the removed file counts as free space" free_is '> 120000000'
 
-truncate -s 300M "$work/image"
+head -c 300M /dev/zero >"$work/image"
 refused 1 'larger than the whole swarm' "a put that can never fit" put 2 "$work/image" docs/image
 expect 0 "it has cost no old version" shoal 2 undo tree/file
 head -c 300M "$work/image" | put 2 - docs/image || fail "its zeros do not fit through a pipe"
 ok "the remedy works"
+
+truncate -s 400M "$work/sparse"
+expect 0 "a sparse file of that size is stored" put 2 "$work/sparse" docs/sparse

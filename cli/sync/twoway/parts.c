@@ -18,7 +18,6 @@
 #include "node/system/system.h"
 
 #define PART_START ".part-"
-#define STAT_BLOCK_SIZE 512
 
 bool part_is_resumable(const struct two_way *sync, const struct merge_item *item) {
     const struct tree_entry *stored = item->entry[SIDE_STORED];

@@ -26,7 +26,6 @@
 
 #define PLACES_MAX 2
 #define ATTEMPTS_MAX 1000
-#define STAT_BLOCK_SIZE 512
 #define COPY_BLOCK_SIZE 65536
 #define DAY_MS (86400 * MS_PER_SECOND)
 #define LABEL_MAX 64 /* bytes of the tree's name in that of a run's directory */

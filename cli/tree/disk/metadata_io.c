@@ -17,7 +17,6 @@
 #include "node/system/system.h"
 
 #define NAMES_SIZE 65536 /* the limit of listxattr(2) */
-#define STAT_BLOCK_SIZE 512
 
 struct metadata_policy metadata_default_policy(void) {
     bool is_root = geteuid() == 0;

@@ -6,6 +6,8 @@
 
 #include "cli/tree/plan/metadata.h"
 
+#define STAT_BLOCK_SIZE 512 /* the unit of st_blocks */
+
 /* A file is named by its descriptor or, if that is -1, by a path whose last component is not followed. */
 struct metadata_file {
     int fd;
