@@ -184,6 +184,8 @@ void scenario_absent_replica(struct script *s) {
 static void yield_seat_to_witness(struct script *s) {
     struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 4, .layout = "aaaa", .witnesses = NODE(4)});
     const struct coded_file f = coded_put(d);
+    fixture_run_for(d, SETTLE_MS); /* The put has waited only for a majority. */
+    expect_form(&f, AWAY, HOLDING_FULL, "a node never gets its copy");
     fixture_go_out(d, AWAY);
     script_require(s, row_of(d, 4).flags == RAFT_VOTER, "the witness takes the seat");
     (void)coded_put(d);
