@@ -16,6 +16,7 @@
 #define SLOW_NODE 2
 #define SETTLE_MS 90000
 #define CRAWLING_US (12 * SIM_SECOND)
+#define DAY_MS INT64_C(86400000)
 #define FAILOVER_MS 2000
 #define MOVERS 6
 #define MOVE_SECONDS_MAX 180
@@ -69,7 +70,7 @@ void scenario_slow_leader(struct script *s) {
     fixture_end(d);
 }
 
-/* The two other voters are a fast quorum, but neither may lead. */
+/* The two other voters are a fast quorum, but neither may lead. Then one of them may, and has a wrong clock. */
 void scenario_slow_leader_stays(struct script *s) {
     const struct member_settings away = {.which = SETTING_AWAY, .away_for_ms = 3600000};
     struct sim_fixture *d = form(s, 3);
@@ -80,6 +81,17 @@ void scenario_slow_leader_stays(struct script *s) {
                   .hosts = 1 << SLOW_NODE, .sync_us = 3 * SIM_SECOND, .crash_after_us = 60 * SIM_SECOND});
     fixture_run_for(d, SETTLE_MS);
     script_expect(s, count_led(d, SLOW_NODE) == GROUPS, "the slow node does not lead what no other can");
+
+    sim_host_set_wall(fixture_host(d, 1), -DAY_MS);
+    fixture_run_for(d, SETTLE_MS);
+    script_require(s, fixture_set(d, 1, 1, &(const struct member_settings){.which = SETTING_AWAY}) == 0,
+                   "one maintenance ends");
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, count_led(d, 1) == GROUPS, "a wrong clock outweighs a slow disk");
+    const uint64_t terms = sum_terms(d);
+    fixture_run_for(d, SETTLE_MS);
+    script_expect(s, sum_terms(d) == terms, "leadership keeps moving");
+    sim_host_set_wall(fixture_host(d, 1), 0);
     fixture_end(d);
 }
 

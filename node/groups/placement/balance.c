@@ -6,7 +6,7 @@
  * clock works correctly, but the clock suggests a neglected machine, and a leader's faults affect all clients.
  *
  * A node whose disk is much slower than another voter's does not lead, because every request would wait for it.
- * Neither does one whose state is far behind its logs.
+ * Neither does one whose state is far behind its logs. Both reasons outweigh a wrong clock.
  *
  * A far node (node/peers/distance.c) does not lead a group whose other voters have a majority without far nodes.
  *
@@ -31,9 +31,13 @@ static bool is_out(const struct groups *g, uint32_t node) {
     return groups_member_state(g, node) == MEMBER_OUT;
 }
 
+static bool may_vanish(const struct groups *g, uint32_t node) {
+    return groups_in_maintenance(g, node) || is_out(g, node);
+}
+
 /* Returns whether the node should avoid leading. */
 static bool avoids_leading(const struct groups *g, uint32_t node) {
-    return groups_in_maintenance(g, node) || peers_clock_off(g->params.peers, node) || is_out(g, node);
+    return may_vanish(g, node) || peers_clock_off(g->params.peers, node);
 }
 
 static bool is_full(const struct groups *g, uint32_t node) {
@@ -62,15 +66,20 @@ static bool is_eligible(const struct groups *g, const struct raft_replica *row) 
            !avoids_leading(g, row->node);
 }
 
-/* Returns whether no property of the node's own counts against it. */
-static bool is_suited(const struct groups *g, const struct raft_replica *row) {
-    if (!(row->flags & RAFT_VOTER) || groups_member_role(g, row->node) != MEMBER_STEADY) {
+/* Returns whether at most its clock counts against the node. */
+static bool is_able(const struct groups *g, const struct raft_replica *row) {
+    if (!(row->flags & RAFT_VOTER) || groups_member_role(g, row->node) != MEMBER_STEADY || may_vanish(g, row->node)) {
         return false;
     }
     if (row->node == g->self) {
-        return !avoids_leading(g, g->self) && groups_disk_state(g) != DISK_FULL;
+        return groups_disk_state(g) != DISK_FULL;
     }
-    return is_eligible(g, row) && !is_full(g, row->node);
+    return peers_alive(g->params.peers, row->node) && !is_full(g, row->node);
+}
+
+/* Returns whether no property of the node's own counts against it. */
+static bool is_suited(const struct groups *g, const struct raft_replica *row) {
+    return is_able(g, row) && !peers_clock_off(g->params.peers, row->node);
 }
 
 static uint32_t lag_s_of(const struct groups *g, uint32_t node) {
@@ -88,7 +97,7 @@ static bool lags_beside_voter(const struct replica *r, uint32_t node) {
         return false;
     }
     for (uint32_t i = 0; i < config->count; i++) {
-        if (lag_s_of(g, config->replicas[i].node) == 0 && is_suited(g, &config->replicas[i])) {
+        if (lag_s_of(g, config->replicas[i].node) == 0 && is_able(g, &config->replicas[i])) {
             return true;
         }
     }
@@ -106,7 +115,7 @@ bool balance_is_slow(const struct replica *r, uint32_t node) {
     }
     for (uint32_t i = 0; i < config->count && sync_ms > ratio * FAST_SYNC_MS; i++) {
         const struct raft_replica *row = &config->replicas[i];
-        if (sync_ms > ratio * peers_sync_ms(g->params.peers, row->node) && is_suited(g, row)) {
+        if (sync_ms > ratio * peers_sync_ms(g->params.peers, row->node) && is_able(g, row)) {
             return true;
         }
     }
@@ -132,6 +141,19 @@ static uint64_t any_ready_voter(const struct replica *r, const struct raft_statu
     for (uint32_t i = 0; i < config->count; i++) {
         if (is_eligible(r->groups, &config->replicas[i]) && is_ready(r->groups, status, &config->replicas[i])) {
             return config->replicas[i].id;
+        }
+    }
+    return 0;
+}
+
+/* Returns another voter that is not slow and can take over now, or 0. */
+static uint64_t fast_ready_voter(const struct replica *r, const struct raft_status *status, bool ignores_clock) {
+    const struct groups *g = r->groups;
+    const struct raft_config *config = raft_config(r->raft);
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        const bool may_lead = ignores_clock ? row->node != g->self && is_able(g, row) : is_eligible(g, row);
+        if (may_lead && !balance_is_slow(r, row->node) && is_ready(g, status, row)) {
+            return row->id;
         }
     }
     return 0;
@@ -208,11 +230,15 @@ static bool should_transfer(const struct replica *r, const struct raft_status *s
             return true;
         }
     }
-    if (!avoids_leading(g, g->self)) {
+    if (may_vanish(g, g->self)) {
+        *ret_successor = any_ready_voter(r, status);
+        return true;
+    }
+    if (!is_slow && !avoids_leading(g, g->self)) {
         *ret_successor = 0;
         return false;
     }
-    *ret_successor = any_ready_voter(r, status);
+    *ret_successor = fast_ready_voter(r, status, is_slow);
     return true;
 }
 
