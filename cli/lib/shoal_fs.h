@@ -76,8 +76,9 @@ enum shoal_fs_kind {
      * stored bytes, except in a flat bucket. */
     SHOAL_FS_OPEN,
     SHOAL_FS_READ, /* handle, offset, length -> data */
-    /* handle, offset, data. It is buffered for up to five seconds. With SHOAL_FS_APPEND it goes to the end that the
-     * mount knows, and sets is_changed if `offset` was another. With SHOAL_FS_DURABLE it ends when it is committed. */
+    /* handle, offset, data. It is buffered for up to five seconds. With SHOAL_FS_DURABLE it ends when it is committed.
+     * With SHOAL_FS_APPEND it goes, in one piece, to the end that the file has at the commit, and sets is_changed if
+     * `offset` may be another. An append has at most 16 MiB. */
     SHOAL_FS_WRITE,
     SHOAL_FS_FSYNC,    /* handle: commits the file's writes, and reports their failure once for each handle */
     SHOAL_FS_CLOSE,    /* handle, lock: owner. Also releases its locks of fcntl(2), but keeps the failure. */
@@ -127,7 +128,10 @@ enum shoal_fs_flag {
     SHOAL_FS_UNMOVED = 2048,       /* a lookup fails once with ESTALE if the thread may still use the file's old name */
     /* SHOAL_FS_CREATE opens a file that has the name, if its mode surely lets the user in `to` read and write it. */
     SHOAL_FS_OR_OPEN = 4096,
-    SHOAL_FS_TRUNCATES = 8192 /* it also empties that file */
+    SHOAL_FS_TRUNCATES = 8192, /* it also empties that file */
+    SHOAL_FS_FRAGMENT = 16384, /* the thread's next append may be the rest of this one, and must follow it directly */
+    SHOAL_FS_DROPS_CAPABILITY = 32768, /* a write first removes the attribute security.capability */
+    SHOAL_FS_DROPS_SET_IDS = 65536,    /* it first clears the set-user-ID and set-group-ID bits, as write(2) does */
 };
 
 enum shoal_fs_part {

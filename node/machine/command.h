@@ -302,6 +302,7 @@ struct command {
             bool is_part;          /* of a cross-group transaction */
             bool saves_space;      /* A rollback takes small steps, and shares its rows. */
             uint64_t shortened_ms; /* FS_REAP: as in OLD_VERSIONS_EXPIRE. */
+            bool has_mount_rules;  /* Its proposer has FEATURE_MOUNT_RULES. */
         } fs;
         struct {
             enum leases_verdict verdict;

@@ -68,6 +68,7 @@ enum fs_op {
     FS_PATH_READ, /* data: struct fs_path_request (fs_path.h). Only nodes send it. */
     /* name: inodes -> data, number: struct fs_content of some of those that are plain files */
     FS_CONTENTS,
+    FS_FIRST_APPENDER, /* inode -> number: the lease that has its append lock, or 0 */
     FS_QUERIES,
 
     /* length: the permissions that a umask has removed, which a default ACL may grant unless FS_NO_INHERITANCE */
@@ -98,6 +99,9 @@ enum fs_op {
     FS_READER_SESSION,  /* as FS_SESSION, for a lease with FS_READER_LEASE */
     FS_READER_RECLAIM,  /* as FS_RECLAIM, for such a lease */
     FS_PREEMPT,         /* as FS_LOCK, but it ends the leases of the readers whose locks conflict */
+    /* inode -> number: a new lease, which joins the wait queue for the append lock; more: it is not the first */
+    FS_APPEND_LOCK,
+    FS_APPEND_UNLOCK, /* inode, lock: that lease, which ends */
     FS_CHANGES_END,
 
     /* A node serves these itself. */
@@ -125,7 +129,12 @@ enum fs_flag {
     FS_RETURNS = 1024, /* the holder has given up all its leases, and its registration ends */
     FS_WITH_XATTR_NAMES = 2048,
     FS_WITH_SUBTREES = 4096,
-    FS_NO_INHERITANCE = 65536
+    FS_NO_INHERITANCE = 65536,
+    /* A swarm without FEATURE_MOUNT_RULES ignores the following flags in a change. */
+    /* FS_WRITE appends. It is refused unless `offset` is the file's size, and the append lock is free or belongs to the
+     * lease in `lock`. */
+    FS_AT_END = 131072,
+    FS_MAY_MOVE = 262144, /* if the size is another, the group moves patches that fit to the end */
 };
 
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
@@ -151,7 +160,8 @@ enum fs_flag {
     X(CHUNK_GONE, EIO)    /* a chunk was stored too long ago, and must be stored again */              \
     X(FOLD, EOPNOTSUPP)   /* some blocks need a new chunk from FS_STORE, without FS_WHOLE */           \
     X(PLAIN_TEXT, EACCES) /* only by path */                                                           \
-    X(UNINDEXED, ESTALE)  /* only with a scope */
+    X(UNINDEXED, ESTALE)  /* only with a scope */                                                      \
+    X(END_MOVED, EIO)     /* only with FS_AT_END */
 
 enum fs_refusal {
     FS_OK,

@@ -116,6 +116,10 @@ void scenario_client_mounts(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_MOUNTS);
 }
 
+void scenario_client_appenders(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_APPENDERS);
+}
+
 void scenario_client_rollbacks(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_ROLLBACKS);
 }

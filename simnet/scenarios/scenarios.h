@@ -677,6 +677,10 @@
     X(mount_parts, "mount-parts", "random reads of chunks, patches and holes")                                         \
     X(mount_slow_link, "mount-slow-link", "small requests of a remote mount during an upload and a download")          \
     X(mount_quota, "mount-quota", "a rename of a closed file whose writes a quota has refused")                        \
+    X(mount_appends, "mount-appends", "appends of two mounts, with lost responses, fragments and a reader")            \
+    X(mount_append_lock, "mount-append-lock", "large appends beside a fast writer, and the death of their mount")      \
+    X(mount_slow_append, "mount-slow-append", "an append that takes several commits, beside another writer")           \
+    X(client_appenders, "client-appenders", "I5, records of mounts that append to one file, crash and pause")          \
     X(mount_unsure_lock, "mount-unsure-lock", "a lock whose grant does not reach the mount")                           \
     X(mount_slow_uplink, "mount-slow-uplink",                                                                          \
       "I7, a batch of writes whose first chunks expire before its last are stored")                                    \

@@ -27,7 +27,8 @@
     X(ROLLBACKS, rollbacks)                     \
     X(HISTORY_WORKLOAD, history_workload)       \
     X(RANGE_READERS, range_readers)             \
-    X(UNDOERS, undoers)
+    X(UNDOERS, undoers)                         \
+    X(APPENDERS, appenders)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,

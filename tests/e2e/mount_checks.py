@@ -359,6 +359,73 @@ def appends(a, b, rounds):
     assert (a / "log").read_bytes() == (b / "log").read_bytes() == b"".join(lines) * 2
 
 
+def record_of(writer: int, number: int, size: int) -> bytes:
+    return f"{writer} {number} {size} ".encode().ljust(size, b"abcde"[writer : writer + 1]) + b"\n"
+
+
+def append_records(path: Path, writer: int, counts, stop) -> None:
+    """The third and the fourth writer use the kernel's pages. All continue until the slowest has enough records."""
+    flags = (os.O_WRONLY | os.O_APPEND, os.O_RDWR | os.O_APPEND, os.O_WRONLY)[(0, 0, 1, 2, 0)[writer]]
+    sizes = ([30], [300_000], [30, 3000, 9000], [100, 5000], [30, 70_000])[writer]
+    rng, log = random.Random(writer), os.open(path, flags)
+    fcntl.fcntl(log, fcntl.F_SETFL, os.O_APPEND)
+    while not stop.is_set():
+        record = record_of(writer, counts[writer], rng.choice(sizes))
+        assert os.write(log, record) == len(record)
+        counts[writer] += 1
+        if writer < 2 or rng.randrange(3) == 0:
+            os.fsync(log)
+        elif rng.randrange(3) == 0:
+            os.close(os.dup(log))
+    os.close(log)
+
+
+def concurrent_appends(a: Path, b: Path, rounds: int) -> None:
+    (a / "log").touch()
+    counts, stop = multiprocessing.Array("i", 5, lock=False), multiprocessing.Event()
+    tops = (a, b, a, b, Path(os.environ.get("THIRD_MOUNT", a.parent), a.name))
+    writers = [
+        multiprocessing.Process(target=append_records, args=(top / "log", writer, counts, stop))
+        for writer, top in enumerate(tops)
+    ]
+    for writer in writers:
+        writer.start()
+    deadline = time.monotonic() + 120
+    while min(counts) < rounds and time.monotonic() < deadline:
+        time.sleep(0.05)
+    stop.set()
+    for writer in writers:
+        writer.join()
+        assert writer.exitcode == 0
+    assert min(counts) >= rounds, f"a writer starves: {list(counts)}"
+    content, found = (a / "log").read_bytes(), [0] * len(writers)
+    for line in content.splitlines(keepends=True):
+        index, _, size = map(int, line.split()[:3])
+        assert line == record_of(index, found[index], size), f"record {found[index]} of writer {index}: {line[:40]!r}"
+        found[index] += 1
+    assert found == list(counts) and (b / "log").read_bytes() == content
+    print(f"the writers have appended {found} records")
+
+
+def append_handles(a: Path, b: Path, _rounds: int) -> None:
+    """The handles that append keep the other abilities of a file."""
+    with open(a / "log", "ab", buffering=0) as direct, open(a / "log", "a+b", buffering=0) as paged:
+        for turn in range(1, 20):
+            (direct, direct, paged)[turn % 3].write(b"line\n")
+            assert os.pread(paged.fileno(), 200, 0) == b"line\n" * turn
+        with mmap.mmap(paged.fileno(), 0) as mapped:
+            mapped[:4] = b"LINE"
+    assert (b / "log").read_bytes() == b"LINE\n" + b"line\n" * 18
+    if os.geteuid() != 0:
+        return
+    log = os.open(a / "log", os.O_WRONLY | os.O_APPEND)
+    for uid, mode in ((0, 0o6777), (1234, 0o777)):
+        os.chmod(a / "log", 0o6777)
+        os.setxattr(a / "log", "security.capability", bytes([0, 0, 0, 2, 1]).ljust(20, b"\0"))
+        subprocess.run(["echo"], stdout=log, user=uid, check=True)
+        assert (b / "log").stat().st_mode & 0o7777 == mode and not os.listxattr(b / "log")
+
+
 def reopened_lock(a, b, _rounds):
     """The release of a lock is still waiting for a write when the next open file takes the lock."""
     writer = os.open(a / "file", os.O_WRONLY | os.O_CREAT)

@@ -17,10 +17,18 @@ struct invalidator {
     const struct libfuse *fuse;
     struct fuse_session *session;
     pthread_t thread;
-    int inodes[2];       /* a pipe to the thread */
-    int done_fd;         /* an eventfd that counts the inodes that it has handled */
+    int ranges[2];       /* a pipe to the thread */
+    int done_fd;         /* an eventfd that counts the ranges that it has handled */
     uint64_t sent, done; /* only the main thread uses these */
 };
+
+struct page_range {
+    uint64_t inode;
+    uint64_t offset, size; /* without a size, it ends with the file */
+};
+
+/* The kernel sends the writes of such a handle whole, and bypasses its pages. The number of a handle has this bit. */
+#define HANDLE_IS_DIRECT UINT64_C(1)
 
 struct timed_reply {
     void (*clear)(void *bytes); /* sets its timeout to zero */
@@ -48,6 +56,7 @@ struct kernel_request {
     size_t size; /* of the reply, or of the write */
     uint64_t offset;
     bool with_attributes, truncates;
+    struct page_range bypassed; /* the pages that a direct write has made stale; may have no inode */
     pid_t pid;
     uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
     bool has_ended;
@@ -87,7 +96,7 @@ static inline bool adapter_has_leases(const struct fuse_adapter *adapter) {
 /* invalidator.c. The first returns false with errno set. */
 bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session);
 /* Returns false if too many are waiting. */
-bool invalidator_add(struct invalidator *v, uint64_t inode);
+bool invalidator_add(struct invalidator *v, struct page_range range);
 void invalidator_collect(struct invalidator *v); /* call when done_fd is readable */
 void invalidator_stop(struct invalidator *v);    /* after the kernel has ended the session */
 

@@ -7,10 +7,13 @@
 #include "cli/gateways/mount/internal.h"
 #include "cli/term/logs.h"
 
+#define PIPE_BYTES (1024 * 1024) /* for a range of each file that can be open */
+
 static void *invalidate(void *arg) {
     const struct invalidator *v = arg;
-    for (uint64_t inode; read(v->inodes[0], &inode, sizeof(inode)) == sizeof(inode);) {
-        (void)v->fuse->lowlevel_notify_inval_inode(v->session, inode, 0, 0); /* the kernel may not have the inode */
+    for (struct page_range range; read(v->ranges[0], &range, sizeof(range)) == sizeof(range);) {
+        /* The kernel may not have the inode. */
+        (void)v->fuse->lowlevel_notify_inval_inode(v->session, range.inode, (off_t)range.offset, (off_t)range.size);
         (void)eventfd_write(v->done_fd, 1);
     }
     return NULL;
@@ -21,12 +24,13 @@ bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct
     if (v->done_fd < 0) {
         return false;
     }
-    if (pipe2(v->inodes, O_CLOEXEC) != 0) {
+    if (pipe2(v->ranges, O_CLOEXEC) != 0) {
         return false;
     }
-    if (fcntl(v->inodes[1], F_SETFL, O_NONBLOCK) != 0) {
+    if (fcntl(v->ranges[1], F_SETFL, O_NONBLOCK) != 0) {
         return false;
     }
+    (void)fcntl(v->ranges[1], F_SETPIPE_SZ, PIPE_BYTES);
     sigset_t all, before;
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -36,8 +40,8 @@ bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct
     return error == 0;
 }
 
-bool invalidator_add(struct invalidator *v, uint64_t inode) {
-    const bool added = write(v->inodes[1], &inode, sizeof(inode)) == sizeof(inode);
+bool invalidator_add(struct invalidator *v, struct page_range range) {
+    const bool added = write(v->ranges[1], &range, sizeof(range)) == sizeof(range);
     if (added) {
         v->sent++;
     }
@@ -52,8 +56,8 @@ void invalidator_collect(struct invalidator *v) {
 }
 
 void invalidator_stop(struct invalidator *v) {
-    close(v->inodes[1]);
+    close(v->ranges[1]);
     pthread_join(v->thread, NULL);
-    close(v->inodes[0]);
+    close(v->ranges[0]);
     close(v->done_fd);
 }

@@ -28,7 +28,8 @@
 static _Thread_local struct fuse_adapter *adapter;
 
 static struct shoal_fs_handle *handle_of(const struct fuse_file_info *file) {
-    return file ? (struct shoal_fs_handle *)(uintptr_t)file->fh : NULL; // NOLINT(performance-no-int-to-ptr)
+    const uintptr_t address = file ? (uintptr_t)(file->fh & ~HANDLE_IS_DIRECT) : 0;
+    return (struct shoal_fs_handle *)address; // NOLINT(performance-no-int-to-ptr)
 }
 
 static void fail(fuse_req_t req, int error) {
@@ -246,20 +247,33 @@ static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset,
     CALL(req, reply_data, .kind = SHOAL_FS_READ, .handle = handle_of(file), .offset = (uint64_t)offset, .length = size);
 }
 
+/* The kernel sends a write that begins inside a page which it has not read in two parts: to that page's end, and the
+ * rest. */
+static bool may_be_fragment(const struct fuse_file_info *file, uint64_t offset, size_t size) {
+    const uint64_t page = (uint64_t)getpagesize();
+    const bool uses_pages = !(file->fh & HANDLE_IS_DIRECT) && !(file->flags & O_DIRECT);
+    return uses_pages && offset % page != 0 && (offset + size) % page == 0;
+}
+
 /* The offset of an append is the kernel's cached size, which can be stale even after an open or a lock. So the call
  * carries SHOAL_FS_APPEND, and the library chooses the offset. */
 static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t size, off_t offset,
                      struct fuse_file_info *file) {
-    (void)inode;
+    struct kernel_request request = {.req = req, .reply = reply_write, .size = size};
     uint32_t flags = 0;
     if ((file->flags & O_APPEND) && !file->writepage) {
-        flags |= SHOAL_FS_APPEND;
+        flags |= SHOAL_FS_APPEND | (may_be_fragment(file, (uint64_t)offset, size) ? SHOAL_FS_FRAGMENT : 0);
+    }
+    /* For a direct handle, the kernel removes no privileges, and older kernels drop no pages. */
+    if (file->fh & HANDLE_IS_DIRECT) {
+        flags |= SHOAL_FS_DROPS_CAPABILITY | (adapter->fuse.req_ctx(req)->uid != 0 ? SHOAL_FS_DROPS_SET_IDS : 0);
+        request.bypassed = (struct page_range){inode, (uint64_t)offset, size};
     }
     /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. */
     if ((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) {
         flags |= SHOAL_FS_DURABLE;
     }
-    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_write, .size = size},
+    request_start(adapter, &request,
                   &(struct shoal_fs_call){.kind = SHOAL_FS_WRITE,
                                           .flags = flags,
                                           .handle = handle_of(file),

@@ -56,7 +56,9 @@ void reply_attr(struct kernel_request *request, const struct shoal_fs_result *re
 void reply_open(struct kernel_request *request, const struct shoal_fs_result *result) {
     const struct fuse_entry_param entry = entry_of(&result->stat);
     const struct libfuse *fuse = &request->adapter->fuse;
-    request->file.fh = (uintptr_t)result->handle;
+    /* Through its pages, the kernel splits a record. A handle that reads keeps them, because mmap needs them. */
+    request->file.direct_io = (request->file.flags & (O_APPEND | O_ACCMODE)) == (O_APPEND | O_WRONLY);
+    request->file.fh = (uintptr_t)result->handle | (request->file.direct_io ? HANDLE_IS_DIRECT : 0);
     request->file.keep_cache = request->kind != SHOAL_FS_OPENDIR;
     int rc;
     if (request->kind == SHOAL_FS_CREATE) {

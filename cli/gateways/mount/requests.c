@@ -136,7 +136,8 @@ static bool is_delayed(const struct fuse_adapter *adapter, uint64_t inode) {
 }
 
 /* An open or a lock promises current content, so it also waits for the invalidations that earlier calls have started.
- * A larger size must wait too, or readers would see the zeros that pad the old last page. */
+ * A larger size must wait too, and so must a direct write, or readers would see the zeros that pad the old last page.
+ */
 static bool awaits_invalidator(const struct kernel_request *request, const struct shoal_fs_result *result) {
     if (request->after <= request->adapter->invalidator.done) {
         return false;
@@ -145,7 +146,7 @@ static bool awaits_invalidator(const struct kernel_request *request, const struc
     if ((has_size && !request->truncates) || request->kind == SHOAL_FS_CREATE) {
         return result->error == 0 && (result->is_changed || is_delayed(request->adapter, result->stat.inode));
     }
-    return request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK;
+    return request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK || request->bypassed.inode != 0;
 }
 
 /* A truncation cannot wait for the invalidator, because it blocks the writeback of pages. */
@@ -169,14 +170,20 @@ static void raise_size(const struct kernel_request *request) {
     }
 }
 
+static void drop_pages(struct fuse_adapter *adapter, struct page_range range) {
+    if (!invalidator_add(&adapter->invalidator, range)) {
+        adapter_log(adapter, "the kernel does not drop its cache fast enough, so reads may return old content");
+    }
+}
+
 static void call_ended(struct kernel_request *request, int rc, const struct shoal_fs_result *result) {
     struct fuse_adapter *adapter = request->adapter;
     request->has_ended = true;
     TAILQ_REMOVE(&adapter->running, request, link);
     if (rc == 0 && result->is_changed) {
-        if (!invalidator_add(&adapter->invalidator, result->stat.inode)) {
-            adapter_log(adapter, "the kernel does not drop its cache fast enough, so reads may return old content");
-        }
+        drop_pages(adapter, (struct page_range){.inode = result->stat.inode});
+    } else if (rc == 0 && request->bypassed.inode != 0) {
+        drop_pages(adapter, request->bypassed);
     }
 
     if (rc == 0 && result->is_acl_changed && adapter->has_acls) {
@@ -189,7 +196,7 @@ static void call_ended(struct kernel_request *request, int rc, const struct shoa
     }
     if (rc == 0 && awaits_invalidator(request, result)) {
         request->inode = result->stat.inode;
-        request->file_size = result->is_changed ? result->stat.size : 0;
+        request->file_size = result->is_changed && request->kind != SHOAL_FS_WRITE ? result->stat.size : 0;
         TAILQ_INSERT_TAIL(&adapter->delayed, request, link);
     } else {
         request_end(request);
@@ -251,8 +258,11 @@ static bool ends_at_once(const struct kernel_request *request) {
 
 /* Whether such a request shows that its thread has ended its last lookup. Reads and writes may have been queued
  * earlier, and a security module reads attributes in the middle of a lookup. */
-static bool follows_last_reply(enum shoal_fs_kind kind) {
-    return kind != SHOAL_FS_READ && kind != SHOAL_FS_WRITE && kind != SHOAL_FS_GETXATTR;
+static bool follows_last_reply(const struct shoal_fs_call *call) {
+    if (call->kind == SHOAL_FS_WRITE) {
+        return call->flags & SHOAL_FS_FRAGMENT;
+    }
+    return call->kind != SHOAL_FS_READ && call->kind != SHOAL_FS_GETXATTR;
 }
 
 void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call) {
@@ -266,7 +276,7 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     call->size = sizeof(*call);
-    call->thread = follows_last_reply(call->kind) ? (uint32_t)pid : 0;
+    call->thread = follows_last_reply(call) ? (uint32_t)pid : 0;
     call->inode = adapter_inode(adapter, call->inode);
     call->to_inode = adapter_inode(adapter, call->to_inode);
     if (!call->now_ns) {

@@ -193,6 +193,7 @@ static void file_learn(struct mount_file *file, const struct fs_inode *inode, un
     if (inode->change <= file->inode.change) {
         return;
     }
+    file->has_rival |= inode->content > file->inode.content + (file->commit ? 1 : own);
     if (inode->content > file->inode.content + own) {
         blocks_drop(file);
     } else if (file->paged == file->inode.content) {

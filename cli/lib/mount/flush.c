@@ -28,7 +28,7 @@ static void store_free(struct mount_file *file, struct dirty_block *block) {
     block->store = NULL;
 }
 
-static void dirty_block_free(struct mount_file *file, struct write_batch *batch, struct dirty_block *block) {
+void dirty_block_free(struct mount_file *file, struct write_batch *batch, struct dirty_block *block) {
     struct mount *mount = file->mount;
     CHECK(batch->count > 0 && batch->bytes >= block->patches.capacity &&
           mount->now.dirty_bytes >= block->patches.capacity);
@@ -50,10 +50,22 @@ void batch_clear(struct mount_file *file, struct write_batch *batch) {
     TAILQ_INIT(&batch->blocks);
 }
 
-static void overlay(const struct write_batch *batch, struct fs_inode *inode) {
+uint64_t batch_start(const struct write_batch *batch) {
+    const struct dirty_block *first = TAILQ_FIRST(&batch->blocks);
+    struct space_bytes rest = fs_bytes_of(&first->patches);
+    struct fs_patch patch = {0};
+    (void)fs_patches_next(&rest, &patch);
+    return first->index * FS_BLOCK + patch.offset;
+}
+
+uint64_t batch_end(const struct write_batch *batch) {
     const struct dirty_block *last = TAILQ_LAST(&batch->blocks, dirty_blocks);
-    if (last) {
-        const uint64_t end = last->index * FS_BLOCK + fs_patches_end(fs_bytes_of(&last->patches));
+    return last->index * FS_BLOCK + fs_patches_end(fs_bytes_of(&last->patches));
+}
+
+static void overlay(const struct write_batch *batch, struct fs_inode *inode) {
+    if (batch->count > 0) {
+        const uint64_t end = batch_end(batch);
         inode->size = MAX(inode->size, end);
         inode->changed_ns = batch->now_ns;
         fs_set_apply(&batch->set, inode);
@@ -85,8 +97,7 @@ uint64_t file_stored(const struct mount_file *file) {
 
 /* ---- buffering ---- */
 
-/* Returns the number of the batch that has the last write. */
-static uint64_t want_flush(struct mount_file *file) {
+uint64_t want_flush(struct mount_file *file) {
     uint64_t batch = file->started;
     if (file->dirty->count > 0) {
         batch++;
@@ -101,14 +112,14 @@ static uint64_t want_flush(struct mount_file *file) {
 bool call_sync(struct mount_call *call, struct mount_file *file) {
     /* The call keeps the number of its batch plus one, because 0 means that it has none yet. */
     if (!call->batch) {
+        call_end_fragment(call, file);
         call->batch = 1 + want_flush(file);
     }
     call->waits = file->ended + 1 < call->batch;
     return !call->waits;
 }
 
-/* Returns whether another write can be buffered. If not, it requests the flushes that will free the space. */
-static bool has_space_or_flush(struct mount_file *file, const struct dirty_block *block) {
+bool has_space_or_flush(struct mount_file *file, const struct dirty_block *block) {
     const struct write_batch *batch = file->dirty;
     if (file->mount->now.dirty_bytes >= DIRTY_BYTES_MAX) {
         struct mount_file *other;
@@ -122,7 +133,7 @@ static bool has_space_or_flush(struct mount_file *file, const struct dirty_block
     if (block) {
         is_full = fs_patches_count(fs_bytes_of(&block->patches)) >= FS_PATCHES_MAX;
     } else {
-        is_full = batch->count == FS_PAGE_MAX || batch->bytes >= BATCH_BYTES_MAX;
+        is_full = batch->count >= FS_PAGE_MAX || batch->bytes >= BATCH_BYTES_MAX;
     }
     if (is_full) {
         (void)want_flush(file);
@@ -147,26 +158,21 @@ static struct dirty_block *dirty_block_new(struct write_batch *batch, struct dir
     return block;
 }
 
-int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns) {
-    CHECK(size > 0 && offset % FS_BLOCK + size <= FS_BLOCK);
-    struct write_batch *batch = file->dirty;
+/* Returns the last block whose index is not above this one, or NULL. */
+static struct dirty_block *block_up_to(const struct write_batch *batch, uint64_t index) {
+    struct dirty_block *block = TAILQ_LAST(&batch->blocks, dirty_blocks);
+    while (block && block->index > index) {
+        block = TAILQ_PREV(block, dirty_blocks, link);
+    }
+    return block;
+}
+
+static int add_to_block(struct mount_file *file, struct write_batch *batch, uint64_t offset, const uint8_t *bytes,
+                        uint32_t size) {
     const uint64_t index = offset / FS_BLOCK;
-    struct dirty_block *before = TAILQ_LAST(&batch->blocks, dirty_blocks);
-    while (before && before->index > index) {
-        before = TAILQ_PREV(before, dirty_blocks, link);
-    }
-
-    struct dirty_block *block = before && before->index == index ? before : NULL;
-    if (!has_space_or_flush(file, block)) {
-        return EAGAIN;
-    }
-
-    if (batch->count == 0) {
-        batch->since_ms = mount_now_ms(file->mount);
-        client_op_schedule_at(&file->op, batch->since_ms + BATCH_AGE_MS);
-    }
-    if (!block) {
-        block = dirty_block_new(batch, before, index);
+    struct dirty_block *block = block_up_to(batch, index);
+    if (!block || block->index != index) {
+        block = dirty_block_new(batch, block, index);
     }
     if (!block) {
         return ENOMEM;
@@ -183,13 +189,43 @@ int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, 
         }
         return ENOMEM;
     }
+    return 0;
+}
 
-    file->shown_size = MAX(file->shown_size, offset + size);
+int batch_add(struct mount_file *file, struct write_batch *batch, uint64_t offset, const uint8_t *bytes, size_t size) {
+    for (size_t done = 0, part; done < size; done += part) {
+        part = MIN(size - done, FS_BLOCK - (offset + done) % FS_BLOCK);
+        TRY(add_to_block(file, batch, offset + done, bytes + done, (uint32_t)part));
+    }
+    return 0;
+}
+
+void file_written(struct mount_file *file, uint64_t end, int64_t now_ns) {
+    struct write_batch *batch = file->dirty;
+    if (batch->due_ms == 0) {
+        batch->due_ms = mount_now_ms(file->mount) + BATCH_AGE_MS;
+        client_op_schedule(&file->op);
+    }
+    file->shown_size = MAX(file->shown_size, end);
     batch->set.parts |= FS_SET_MODIFIED;
     batch->set.modified_ns = batch->now_ns = now_ns;
     if (file->lease) {
         batch->lease = file->lease;
     }
+}
+
+int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns) {
+    CHECK(size > 0 && offset % FS_BLOCK + size <= FS_BLOCK);
+    if (file->dirty->appends) {
+        (void)want_flush(file);
+        return EAGAIN;
+    }
+    const struct dirty_block *block = block_up_to(file->dirty, offset / FS_BLOCK);
+    if (!has_space_or_flush(file, block && block->index == offset / FS_BLOCK ? block : NULL)) {
+        return EAGAIN;
+    }
+    TRY(add_to_block(file, file->dirty, offset, bytes, size));
+    file_written(file, offset + size, now_ns);
     return 0;
 }
 
@@ -226,7 +262,8 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
         file->started++;
     }
     file->ended = file->started;
-    file->paged = 0;
+    file->paged = file->fragment_until_ms = 0;
+    append_lock_release(file);
     batch_clear(file, file->flushing);
     batch_clear(file, file->dirty);
     blocks_drop(file);
@@ -358,13 +395,19 @@ static void commit_begin(struct mount_file *file) {
     }
 
     file->commit_holder = leases_are_valid(file->mount) ? file->mount->leases.holder : 0;
-    const struct fs_request request = {.op = FS_WRITE,
-                                       .holder = file->commit_holder,
-                                       .lease = batch->lease,
-                                       .now_ns = batch->now_ns,
-                                       .inode = file->inode.number,
-                                       .set = batch->set,
-                                       .data = fs_bytes_of(&data)};
+    struct fs_request request = {.op = FS_WRITE,
+                                 .holder = file->commit_holder,
+                                 .lease = batch->lease,
+                                 .now_ns = batch->now_ns,
+                                 .inode = file->inode.number,
+                                 .set = batch->set,
+                                 .data = fs_bytes_of(&data)};
+    if (batch->appends) {
+        const bool is_whole = !batch->is_split && file->committing == batch->count;
+        request.flags = is_whole ? FS_AT_END | FS_MAY_MOVE : FS_AT_END;
+        request.offset = batch_start(batch);
+        request.lock.lease = append_lock_lease(file);
+    }
     if (!data.error) {
         file->commit = mount_request(file->mount, &file->op, &request);
     }
@@ -381,11 +424,16 @@ static bool prepare_retry(struct mount_file *file, const struct fs_response *res
     if (response->refusal == FS_LEASE_ENDED) {
         return lease_reclaim(file->mount, file->flushing->lease);
     }
+    if (file->flushing->appends && appends_refused(file, response)) {
+        return true;
+    }
     if (response->refusal != FS_FOLD && response->refusal != FS_CHUNK_GONE) {
         return false;
     }
 
-    file->flushing->is_slow |= response->refusal == FS_CHUNK_GONE;
+    if (!file->flushing->appends) {
+        file->flushing->is_slow |= response->refusal == FS_CHUNK_GONE;
+    }
     cbor_reader_init(&indexes, response->data.bytes, response->data.size);
     uint64_t index = cbor_get_uint(&indexes, UINT64_MAX);
     TAILQ_FOREACH(block, &file->flushing->blocks, link) {
@@ -407,7 +455,13 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
     file->mount->expects_refusal = false;
     /* A block that was loaded after a later commit must not get these writes again. */
     const struct fs_inode newest = mount_learn(file->mount, &response->inode, 1);
-    const bool is_last = newest.content == response->inode.content;
+    const bool has_moved = file->flushing->appends && file->committing == file->flushing->count &&
+                           response->inode.size != batch_end(file->flushing);
+    const bool is_last = newest.content == response->inode.content && !has_moved;
+    if (has_moved) {
+        file->has_rival = true;
+        blocks_drop(file);
+    }
     if (!is_last) {
         file->paged = 0; /* Reads since that commit have laid these older writes over it. */
     }
@@ -420,7 +474,9 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
 
     /* The rest of the batch must not undo another mount's change of the mode or the owner. */
     file->flushing->set.parts &= (uint8_t) ~(FS_SET_MODE | FS_SET_UID | FS_SET_GID);
+    file->flushing->is_split = true;
     if (file->flushing->count == 0) {
+        append_lock_release(file);
         file->ended++;
     }
     mount_wake(file->mount);
@@ -443,26 +499,49 @@ static void commit_ended(struct mount_file *file) {
     file->commit = NULL;
 }
 
+/* Makes the dirty batch the flushing one, once it is due. */
+static void begin_batch(struct mount_file *file) {
+    struct write_batch *next = file->flushing;
+    const uint64_t due_ms = MAX(file->wanted > file->started ? 0 : file->dirty->due_ms, file->fragment_until_ms);
+    if (mount_now_ms(file->mount) < due_ms) {
+        client_op_schedule_at(&file->op, due_ms);
+        return;
+    }
+    batch_clear(file, next);
+    file->flushing = file->dirty;
+    file->dirty = next;
+    file->started++;
+    mount_wake(file->mount);
+}
+
+/* Returns false while the batch waits, and after a failure. */
+static bool prepare_appends(struct mount_file *file) {
+    if (!appends_may_proceed(file)) {
+        return false;
+    }
+    const int error = appends_place(file);
+    if (error == EFBIG) {
+        flush_failed(file, 0, FS_TOO_LARGE);
+    } else if (error != 0) {
+        flush_failed(file, ERR_NOMEM, FS_OK);
+    }
+    return error == 0;
+}
+
 void flush_step(struct mount_file *file) {
     if (file->commit && file->commit->status != CLIENT_PENDING) {
         commit_ended(file);
     }
     if (file->flushing->count == 0 && file->dirty->count > 0) {
-        struct write_batch *next = file->flushing;
-        if (file->wanted <= file->started && mount_now_ms(file->mount) < file->dirty->since_ms + BATCH_AGE_MS) {
-            client_op_schedule_at(&file->op, file->dirty->since_ms + BATCH_AGE_MS);
-            return;
-        }
-        batch_clear(file, next);
-        file->flushing = file->dirty;
-        file->dirty = next;
-        file->started++;
-        mount_wake(file->mount);
+        begin_batch(file);
     }
     if (file->flushing->count == 0 || file->commit) {
         return;
     }
     if (file->flushing->lease != 0 && file->mount->lease.is_lapsed) {
+        return;
+    }
+    if (file->flushing->appends && !prepare_appends(file)) {
         return;
     }
     if (!stores_step(file)) {

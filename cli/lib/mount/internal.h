@@ -15,6 +15,8 @@
 #define MOUNT_BATCHES_AHEAD 32
 #define MOUNT_LAST_LOOKUPS 64
 #define MOUNT_MESSAGE_SIZE 256
+#define MOUNT_DETACHED 64
+#define MOUNT_APPEND_MAX (16 * FS_BLOCK)
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
 struct mount_slot {
@@ -111,8 +113,16 @@ struct write_batch {
     struct fs_set set;
     int64_t now_ns;
     uint64_t lease;
-    uint64_t since_ms;
-    bool is_slow; /* its chunks have expired while they waited for the others */
+    uint64_t due_ms; /* it is committed then, even if no call waits for it */
+    bool is_slow;    /* its chunks have expired while they waited for the others */
+
+    /* A batch of appends has no other writes. Its bytes are contiguous, and go wherever the file ends. */
+    bool appends;
+    bool has_expired;      /* its chunks have expired once */
+    bool is_placed;        /* it begins at the end that the last response has shown */
+    bool is_split;         /* a part of it is committed, so the rest cannot move */
+    uint32_t moves, waits; /* the refusals because the end has moved, and because of another's append lock */
+    uint64_t resume_ms;
 };
 
 /* A block or a part of it as the group has it, or the request for it. */
@@ -171,6 +181,12 @@ struct mount_file {
     uint64_t commit_holder;
     uint32_t committing; /* the first blocks of `flushing` that it contains */
 
+    struct append_lock *append_lock; /* of `flushing`; may be NULL */
+    bool has_rival;                  /* another client has changed the content while the file was open */
+    uint64_t fragment_until_ms;      /* `dirty` ends with a fragment, and waits for its rest until then */
+    uint32_t fragment_thread;
+    uint32_t plain_xattr_bytes; /* with this `xattr_bytes`, the file had no capability */
+
     LIST_HEAD(, cached_block) cached;
     uint64_t read_end; /* the index after the last block that was read */
     uint32_t read_ahead;
@@ -220,7 +236,8 @@ struct mount {
     TAILQ_HEAD(, cached_names) names;
     struct ahead_batch ahead[MOUNT_BATCHES_AHEAD];
     uint64_t batches_ahead;
-    uint64_t page_losses; /* how often the caller was found to have dropped its pages */
+    struct client_op *detached[MOUNT_DETACHED]; /* requests whose responses do not matter */
+    uint64_t page_losses;                       /* how often the caller was found to have dropped its pages */
     struct mount_stats now;
     struct flat_inodes *flat;         /* NULL unless the bucket is flat */
     struct mount_slot *slots;         /* MOUNT_SLOTS, by inode number */
@@ -280,13 +297,14 @@ struct mount_call {
     bool waits; /* for mount_wake */
     bool is_interrupted;
     bool blocks_grants;
-    bool is_sequential; /* a read */
-    bool has_sent_wide; /* it has caused a request for the wide lock */
-    bool preempts;      /* a lock that readers have refused for too long */
-    bool commits;       /* a write that waits for its commit */
-    int dropped_error;  /* of writes to its file that were dropped while it ran */
-    uint64_t batch;     /* that it waits for; 0: none yet */
-    uint64_t done;      /* bytes, or a count of its own */
+    bool is_sequential;  /* a read */
+    bool blocks_appends; /* a read that has waited for their commit */
+    bool has_sent_wide;  /* it has caused a request for the wide lock */
+    bool preempts;       /* a lock that readers have refused for too long */
+    bool commits;        /* a write that waits for its commit */
+    int dropped_error;   /* of writes to its file that were dropped while it ran */
+    uint64_t batch;      /* that it waits for; 0: none yet */
+    uint64_t done;       /* bytes, or a count of its own */
     uint64_t resume_ms;
     uint64_t preceding_inode; /* that its thread has just found under another name */
 
@@ -327,6 +345,8 @@ static inline struct mount_file *file_find(const struct mount *mount, uint64_t n
 struct client_op *mount_request(struct mount *mount, struct client_op *parent, const struct fs_request *request);
 /* The same, with the numbers of the open or the locked files as its data. Also NULL if there are none. */
 struct client_op *mount_request_on_files(struct mount *mount, struct fs_request request, bool only_locked);
+/* Sends a request that only ends something early, and ignores its outcome. It is omitted if too many are under way. */
+void mount_request_detached(struct mount *mount, const struct fs_request *request);
 /* For a request that has ended, or is NULL: takes its response, or else returns its status and keeps its message. */
 int mount_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response);
 /* The same, without the message. */
@@ -426,11 +446,41 @@ void blocks_drop(struct mount_file *file);
 int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns);
 /* Returns true when the writes that were buffered at its first call have been committed, or have failed. */
 bool call_sync(struct mount_call *call, struct mount_file *file);
+uint64_t want_flush(struct mount_file *file); /* returns the number of the batch that has the last write */
+/* Returns whether another write can be buffered. If not, it requests the flushes that will free the space. `block` is
+ * the one that the write changes, or NULL for a new one. */
+bool has_space_or_flush(struct mount_file *file, const struct dirty_block *block);
+/* Adds bytes to a batch whatever its size. Returns 0, or ENOMEM after it has added a prefix. */
+int batch_add(struct mount_file *file, struct write_batch *batch, uint64_t offset, const uint8_t *bytes, size_t size);
+void file_written(struct mount_file *file, uint64_t end, int64_t now_ns); /* after a write has joined `dirty` */
+void dirty_block_free(struct mount_file *file, struct write_batch *batch, struct dirty_block *block);
+uint64_t batch_start(const struct write_batch *batch); /* These two need a batch that is not empty. */
+uint64_t batch_end(const struct write_batch *batch);
 void flush_step(struct mount_file *file);
 void batch_clear(struct mount_file *file, struct write_batch *batch);
 /* The inode with the buffered writes, except for `stored`, which costs more to compute. */
 struct fs_inode file_inode(const struct mount_file *file);
 uint64_t file_stored(const struct mount_file *file);
+
+/* ---- appends.c ---- */
+
+int call_append(
+    struct mount_call *call); /* buffers its data; returns 0, a value of errno, or EAGAIN until mount_wake */
+bool call_await_appends(struct mount_call *call); /* for a read; returns false until mount_wake */
+bool file_awaits_fragment(const struct mount_file *file);
+void call_end_fragment(const struct mount_call *call,
+                       struct mount_file *file); /* if the call shows that none follows */
+/* These three are for a `flushing` batch of appends. The first returns false while it waits. */
+bool appends_may_proceed(struct mount_file *file);
+int appends_place(struct mount_file *file);                                        /* returns a value of errno */
+bool appends_refused(struct mount_file *file, const struct fs_response *response); /* returns whether to try again */
+
+/* ---- append_lock.c ---- */
+
+void append_lock_want(struct mount_file *file);
+bool append_lock_is_awaited(const struct mount_file *file);
+uint64_t append_lock_lease(const struct mount_file *file); /* 0 without one */
+void append_lock_release(struct mount_file *file);
 
 /* ---- read_ahead.c ---- */
 
@@ -454,6 +504,7 @@ struct mount_slot *cache_walk_next(const struct mount *mount, struct cache_walk 
 
 void xattr_names_keep(struct mount *mount, const struct fs_inode *inode, struct space_bytes names);
 void xattr_names_drop(struct mount *mount, struct mount_slot *slot);
+bool call_drop_capability(struct mount_call *call); /* of its file; returns false while it waits, or has failed */
 mount_step read_xattr_step, change_xattr_step;
 
 /* ---- small_files.c ---- */

@@ -209,6 +209,9 @@ void read_step(struct mount_call *call) {
         call->is_sequential = note_read(call->file, call->in.offset, call->in.length);
         call->stage = READING;
     }
+    if (call->stage == READING && !call_await_appends(call)) {
+        return;
+    }
     const int rc = call->stage == READING ? read_range(call) : 0;
     call->waits = rc == EAGAIN;
     if (call->waits) {

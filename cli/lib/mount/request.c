@@ -81,6 +81,16 @@ struct client_op *mount_request_on_files(struct mount *mount, struct fs_request 
     return op;
 }
 
+void mount_request_detached(struct mount *mount, const struct fs_request *request) {
+    for (size_t i = 0; i < MOUNT_DETACHED; i++) {
+        if (!mount->detached[i] || mount->detached[i]->status != CLIENT_PENDING) {
+            client_op_free(mount->detached[i]);
+            mount->detached[i] = mount_request(mount, &mount->op, request);
+            return;
+        }
+    }
+}
+
 int mount_take_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response) {
     if (!request) {
         return ERR_NOMEM;

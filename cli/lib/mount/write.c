@@ -5,9 +5,16 @@
 #include "crypto/minmax.h"
 #include "crypto/errors.h"
 
+#define SET_USER 04000u
+#define GROUP_EXECUTES 010u
+
 static int buffer_blocks(struct mount_call *call, uint64_t offset, const uint8_t *bytes, uint64_t size) {
     TRY(call->in.handle->error);
     TRY(call->dropped_error);
+    if (call->in.kind == SHOAL_FS_WRITE && (call->in.flags & SHOAL_FS_APPEND) && call->done < size) {
+        TRY(call_append(call));
+        call->done = size;
+    }
     while (call->done < size) {
         const uint64_t space = FS_BLOCK - (offset + call->done) % FS_BLOCK;
         const uint32_t part = (uint32_t)MIN(size - call->done, space);
@@ -27,14 +34,38 @@ static bool buffer(struct mount_call *call, uint64_t offset, const uint8_t *byte
     return rc == 0;
 }
 
+/* Without the group's execute permission, the set-group-ID bit gives no privilege. */
+static bool drop_set_ids(struct mount_call *call) {
+    const uint32_t mode = file_inode(call->file).mode;
+    const uint32_t bits = mode & (mode & GROUP_EXECUTES ? SET_USER | FS_SET_GROUP : SET_USER);
+    if (bits == 0 && !call->is_requesting) {
+        return true;
+    }
+    return call_set(call, &(const struct fs_set){.parts = FS_SET_MODE, .mode = mode & ~bits});
+}
+
+/* Returns false while it waits, and after a failure. */
+static bool drop_privileges(struct mount_call *call) {
+    enum { DROPPING_SET_IDS, DROPPING_CAPABILITY, WRITING };
+    if (call->stage == DROPPING_SET_IDS) {
+        if ((call->in.flags & SHOAL_FS_DROPS_SET_IDS) && !drop_set_ids(call)) {
+            return false;
+        }
+        call->batch = 0;
+        call->stage = DROPPING_CAPABILITY;
+    }
+    if (call->stage == DROPPING_CAPABILITY) {
+        if ((call->in.flags & SHOAL_FS_DROPS_CAPABILITY) && !call_drop_capability(call)) {
+            return false;
+        }
+        call->stage = WRITING;
+    }
+    return true;
+}
+
 void write_step(struct mount_call *call) {
-    const bool is_first_step = call->stage == 0;
-    call->stage++;
-    if (is_first_step && (call->in.flags & SHOAL_FS_APPEND)) {
-        const uint64_t end = file_inode(call->file).size;
-        call->result.stat.inode = call->in.inode;
-        call->result.is_changed = end != call->in.offset;
-        call->in.offset = end;
+    if (!drop_privileges(call)) {
+        return;
     }
     if (call->in.offset > FS_SIZE_MAX || call->in.data_size > FS_SIZE_MAX - call->in.offset) {
         call_finish(call, EFBIG);
@@ -50,8 +81,8 @@ void write_step(struct mount_call *call) {
     if (!buffer(call, call->in.offset, call->in.data, call->in.data_size)) {
         return;
     }
-    /* Many programs check the result of a write, but not that of a close. */
-    call->commits |= is_durable || call->mount->expects_refusal;
+    /* Many programs check the result of a write, but not that of a close. The rest of a fragment commits both. */
+    call->commits |= is_durable || (call->mount->expects_refusal && !(call->in.flags & SHOAL_FS_FRAGMENT));
     if (call->commits) {
         fsync_step(call);
     } else {

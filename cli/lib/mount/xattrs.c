@@ -104,6 +104,26 @@ void read_xattr_step(struct mount_call *call) {
     }
 }
 
+/* A file that gains the attribute also gains its bytes, so one request serves all writes until then. */
+bool call_drop_capability(struct mount_call *call) {
+    struct mount_file *file = call->file;
+    struct fs_request request = call_request(call, FS_REMOVEXATTR);
+    request.name = space_bytes_from("security.capability");
+    if (!call->is_requesting && (file->inode.xattr_bytes == 0 || file->inode.xattr_bytes == file->plain_xattr_bytes)) {
+        return true;
+    }
+    if (!call_send(call, &request)) {
+        return false;
+    }
+    if (call->response->refusal != FS_OK && call->response->refusal != FS_NO_XATTR) {
+        call_finish(call, mount_errno(0, call->response->refusal));
+        return false;
+    }
+    (void)mount_learn(call->mount, &call->response->inode, 0);
+    file->plain_xattr_bytes = call->response->inode.xattr_bytes;
+    return true;
+}
+
 void change_xattr_step(struct mount_call *call) {
     struct fs_request request = call_request(call, call->in.kind == SHOAL_FS_SETXATTR ? FS_SETXATTR : FS_REMOVEXATTR);
     request.flags = call->in.flags & (FS_NO_REPLACE | FS_MUST_EXIST);

@@ -343,8 +343,8 @@ static int block_after(struct fs_tree *tree, const struct fs_extent *extent, str
 
 /* Checks all extents before any is written. Returns ERR_FS_FOLD if some blocks must first be stored as chunks, and
  * lists those in the response. The list is also completed for ERR_FS_CHUNK_GONE. */
-static int check_extents(struct fs_tree *tree) {
-    struct rows_reader rows = fs_rows(&fs_extent_schema, tree->request->data, FS_PAGE_MAX);
+static int check_extents(struct fs_tree *tree, struct space_bytes extents) {
+    struct rows_reader rows = fs_rows(&fs_extent_schema, extents, FS_PAGE_MAX);
     uint64_t index_min = 0, growth = 0;
     bool any_gone = false;
     CHECK(tree->data.size == 0);
@@ -386,11 +386,10 @@ static int check_extents(struct fs_tree *tree) {
     return 0;
 }
 
-int fs_write(struct fs_tree *tree) {
-    struct rows_reader rows = fs_rows(&fs_extent_schema, tree->request->data, FS_PAGE_MAX);
+static int write_extents(struct fs_tree *tree, struct space_bytes extents) {
+    struct rows_reader rows = fs_rows(&fs_extent_schema, extents, FS_PAGE_MAX);
     struct fs_inode *inode = &tree->response.inode;
-    TRY(plain_file_get(tree, tree->request->inode, inode));
-    TRY(check_extents(tree));
+    TRY(check_extents(tree, extents));
 
     edit_begin(tree, inode);
     while (rows.offset < rows.size) {
@@ -406,6 +405,91 @@ int fs_write(struct fs_tree *tree) {
     }
     fs_set_apply(&tree->request->set, inode);
     return edit_end(tree, inode);
+}
+
+/* Concatenates the patches of the request. A chunk belongs to one offset, so only the mount can move its bytes. */
+static int gather_patches(const struct fs_tree *tree, struct buf *out) {
+    struct rows_reader rows = fs_rows(&fs_extent_schema, tree->request->data, FS_PAGE_MAX);
+    while (rows.offset < rows.size) {
+        struct fs_extent extent;
+        if (rows_next(&rows, &extent) != 0) {
+            return ERR_FS_INVALID;
+        }
+        if (extent.chunk.size > 0) {
+            return ERR_FS_END_MOVED;
+        }
+        for (struct fs_patch patch; fs_patches_next(&extent.patches, &patch);) {
+            buf_append(out, patch.bytes, patch.size);
+        }
+    }
+    return out->error;
+}
+
+/* Encodes the extents that put these bytes at the end of the file. */
+static int extents_at_end(struct fs_tree *tree, struct space_bytes bytes, struct buf *out) {
+    uint64_t at = tree->response.inode.size;
+    if (bytes.size + FS_PATCH_HEAD > FS_ROW_BYTES_MAX || at + bytes.size > FS_SIZE_MAX) {
+        return ERR_FS_END_MOVED;
+    }
+    while (bytes.size > 0) {
+        const uint32_t size = (uint32_t)MIN(bytes.size, FS_BLOCK - at % FS_BLOCK);
+        buf_clear(&tree->patches);
+        fs_patches_write(&tree->patches, (uint32_t)(at % FS_BLOCK), bytes.bytes, size);
+        TRY(tree->patches.error);
+        const struct fs_extent extent = {.index = at / FS_BLOCK, .patches = fs_bytes_of(&tree->patches)};
+        schema_encode(&fs_extent_schema, &extent, out);
+        bytes = (struct space_bytes){bytes.bytes + size, bytes.size - size};
+        at += size;
+    }
+    return out->error;
+}
+
+static int write_moved(struct fs_tree *tree) {
+    struct buf bytes, extents;
+    buf_init(&bytes, FS_DATA_MAX);
+    buf_init(&extents, FS_DATA_MAX);
+    int rc = gather_patches(tree, &bytes);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = extents_at_end(tree, fs_bytes_of(&bytes), &extents);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = write_extents(tree, fs_bytes_of(&extents));
+    if (rc == ERR_FS_FOLD) { /* Its list names blocks that the mount does not have. */
+        buf_clear(&tree->data);
+        rc = ERR_FS_END_MOVED;
+    }
+done:
+    buf_release(&bytes);
+    buf_release(&extents);
+    return rc;
+}
+
+/* The check of the end keeps records whole. The lock only keeps a large append from being refused for ever. */
+static int append(struct fs_tree *tree) {
+    const struct fs_request *request = tree->request;
+    uint64_t appender;
+    TRY(apply_ignore_corruption(tree->context, fs_appender_get(tree, &appender)));
+    if (appender != 0 && appender != request->lock.lease) {
+        return ERR_FS_LOCKED;
+    }
+    if (request->offset == tree->response.inode.size) {
+        return write_extents(tree, request->data);
+    }
+    if (!(request->flags & FS_MAY_MOVE)) {
+        return ERR_FS_END_MOVED;
+    }
+    return write_moved(tree);
+}
+
+int fs_write(struct fs_tree *tree) {
+    TRY(plain_file_get(tree, tree->request->inode, &tree->response.inode));
+    if (tree->has_mount_rules && (tree->request->flags & FS_AT_END)) {
+        return append(tree);
+    }
+    return write_extents(tree, tree->request->data);
 }
 
 /* Limits the clone to the blocks that one command can copy, and returns their bytes. */

@@ -76,6 +76,7 @@ struct fs_tree {
     struct buf record;     /* the latest one that records.c has made */
     struct buf *reads;     /* NULL, or the inodes whose rows it has read; see node/fs/LEASES.md */
     bool has_records;      /* as in struct command */
+    bool has_mount_rules;  /* likewise */
     bool saves_space;      /* only while space is low */
     bool keeps_history;    /* as in struct command, for a change by path */
     uint64_t shortened_ms; /* likewise, for FS_REAP */
@@ -291,6 +292,9 @@ void fs_note_everything(struct fs_tree *tree);
 
 /* locks.c */
 int fs_lease_exists(const struct fs_tree *tree, uint64_t lease, bool *ret_exists);
+fs_handler fs_first_appender, fs_append_lock, fs_append_unlock;
+/* Finds the lease that has the append lock of the request's inode, or 0. */
+int fs_appender_get(const struct fs_tree *tree, uint64_t *ret_lease);
 int fs_locks_check(struct slice value);
 /* Removes and counts the inode's locks, and ends their leases, so that their holders can write no more. */
 int fs_locks_break(struct fs_tree *tree, uint64_t inode, uint32_t *count);

@@ -64,6 +64,11 @@ static void add_lock(struct fs_tree *tree, struct fs_lock lock, uint64_t first, 
     ++*count;
 }
 
+/* An entry without a mode is no lock of a program, but a place in the wait queue for the append lock. */
+static bool is_appender(const struct fs_lock *entry) {
+    return entry->mode == FS_UNLOCKED;
+}
+
 static bool overlap(const struct fs_lock *one, const struct fs_lock *other) {
     return one->first <= other->last && other->first <= one->last;
 }
@@ -125,7 +130,9 @@ static int place_lock(struct fs_tree *tree, struct slice value, const struct fs_
             return ERR_CORRUPT;
         }
         TRY(fs_lease_exists(tree, held.lease, &holds));
-        if (holds) {
+        if (holds && is_appender(&held)) {
+            add_lock(tree, held, 0, 0, ret_count);
+        } else if (holds) {
             place_beside(tree, &held, requested, &wanted, ret_count);
         }
     }
@@ -204,6 +211,15 @@ static int replay_calls(struct fs_tree *tree) {
     return 0;
 }
 
+/* Stores tree->data. */
+static int locks_put(struct fs_tree *tree, const struct row_key *key) {
+    TRY(tree->data.error);
+    if (tree->data.size == 0) {
+        return apply_del_row(tree->context, TABLE_FS_IN_HARD, key);
+    }
+    return txn_put(tree->txn, TABLE_FS_IN_HARD, row_key_slice(key), (struct slice){tree->data.bytes, tree->data.size});
+}
+
 static int store_lock(struct fs_tree *tree) {
     struct fs_lock lock = tree->request->lock;
     struct row_key key;
@@ -217,10 +233,7 @@ static int store_lock(struct fs_tree *tree) {
     if (narrows) {
         TRY(replay_calls(tree));
     }
-    if (tree->data.size == 0) {
-        return apply_del_row(tree->context, TABLE_FS_IN_HARD, &key);
-    }
-    return txn_put(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), (struct slice){tree->data.bytes, tree->data.size});
+    return locks_put(tree, &key);
 }
 
 /* If a writer's lock refuses the request after all, the row is unchanged, and so the readers can reclaim their locks.
@@ -331,4 +344,95 @@ int fs_reclaim(struct fs_tree *tree) {
         TRY(move_locks(tree, get_u64(inodes.bytes + at), lease, tree->response.number));
     }
     return 0;
+}
+
+/* ---- the append lock ---- */
+
+int fs_appender_get(const struct fs_tree *tree, uint64_t *ret_lease) {
+    struct row_key key;
+    struct slice value = {0};
+    struct fs_lock entry;
+    *ret_lease = 0;
+    fs_key_of(tree, FS_TAG_LOCKS, tree->request->inode, &key);
+    TRY(ignore_not_found(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), &value)));
+    struct rows_reader rows = locks_of(value);
+    while (*ret_lease == 0 && rows.offset < rows.size && rows_next(&rows, &entry) == 0) {
+        bool waits = false;
+        if (is_appender(&entry)) {
+            TRY(fs_lease_exists(tree, entry.lease, &waits));
+        }
+        *ret_lease = waits ? entry.lease : 0;
+    }
+    return 0;
+}
+
+int fs_first_appender(struct fs_tree *tree) {
+    TRY(fs_file_get(tree, tree->request->inode, &tree->response.inode));
+    return fs_appender_get(tree, &tree->response.number);
+}
+
+/* Copies the row to tree->data, without the appenders whose leases have ended. It ends the lease `leaving` if that is
+ * one of them. The locks of ended leases stay, so that their mounts can reclaim them. */
+static int copy_entries(struct fs_tree *tree, struct slice value, uint64_t leaving, uint32_t *ret_count) {
+    struct rows_reader rows = locks_of(value);
+    struct digest space;
+    bool is_leaving = false;
+    while (rows.offset < rows.size) {
+        struct fs_lock entry;
+        bool stays = true;
+        if (rows_next(&rows, &entry) != 0) {
+            return ERR_CORRUPT;
+        }
+        if (is_appender(&entry)) {
+            TRY(fs_lease_exists(tree, entry.lease, &stays));
+        }
+        if (stays && is_appender(&entry) && entry.lease == leaving) {
+            is_leaving = true;
+        } else if (stays) {
+            add_lock(tree, entry, entry.first, entry.last, ret_count);
+        }
+    }
+    if (!is_leaving) {
+        return 0;
+    }
+    fs_lease_space(tree->name, &space);
+    return lease_end(tree->context, &space, leaving);
+}
+
+static int join_appenders(struct fs_tree *tree) {
+    struct row_key key;
+    struct slice value = {0};
+    uint64_t first;
+    uint32_t count = 0;
+    TRY(locks_get(tree, &key, &value));
+    TRY(fs_appender_get(tree, &first));
+    TRY(copy_entries(tree, value, 0, &count));
+    if (count + 2 * FS_NARROW_MAX >= FS_LOCKS_MAX) { /* A wide lock may have reserved those. */
+        return ERR_FS_TOO_MANY_LOCKS;
+    }
+    TRY(fs_session(tree));
+    tree->response.more = first != 0;
+    add_lock(tree, (struct fs_lock){.lease = tree->response.number}, 0, 0, &count);
+    return locks_put(tree, &key);
+}
+
+int fs_append_lock(struct fs_tree *tree) {
+    const int rc = join_appenders(tree);
+    buf_clear(&tree->data);
+    return rc;
+}
+
+static int leave_appenders(struct fs_tree *tree) {
+    struct row_key key;
+    struct slice value = {0};
+    uint32_t count = 0;
+    TRY(locks_get(tree, &key, &value));
+    TRY(copy_entries(tree, value, tree->request->lock.lease, &count));
+    return locks_put(tree, &key);
+}
+
+int fs_append_unlock(struct fs_tree *tree) {
+    const int rc = leave_appenders(tree);
+    buf_clear(&tree->data);
+    return rc;
 }

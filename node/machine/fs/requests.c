@@ -59,6 +59,7 @@ static const struct {
     [FS_SNAPSHOTS] = {.run = fs_snapshots, .runs_in_rollback = true},
     [FS_PATH_READ] = {.run = fs_path_read},
     [FS_CONTENTS] = {.run = fs_contents},
+    [FS_FIRST_APPENDER] = {.run = fs_first_appender},
     [FS_CREATE] = {.run = fs_create, .adds_bytes = true},
     [FS_LINK] = {.run = fs_link, .adds_bytes = true},
     [FS_REMOVE] = {.run = fs_remove, .keeps_bytes = true},
@@ -77,6 +78,8 @@ static const struct {
     [FS_PREEMPT] = {.run = fs_lock, .minds_history = true},
     [FS_LOCK] = {.run = fs_lock, .minds_history = true},
     [FS_NARROW] = {.run = fs_lock, .minds_history = true},
+    [FS_APPEND_LOCK] = {.run = fs_append_lock, .minds_history = true},
+    [FS_APPEND_UNLOCK] = {.run = fs_append_unlock, .minds_history = true},
     [FS_KEEP] = {.run = fs_keep, .minds_history = true, .shows_no_inode = true},
     [FS_SNAPSHOT] = {.run = fs_snapshot, .keeps_bytes = true, .minds_history = true},
     [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove, .runs_in_rollback = true, .minds_history = true},
@@ -352,6 +355,7 @@ static int fs_apply(struct apply_context *context, const struct command *command
     tree.reads = &reads;
     tree.context = context;
     tree.has_records = command->u.fs.has_records;
+    tree.has_mount_rules = command->u.fs.has_mount_rules;
     tree.saves_space = command->u.fs.saves_space;
     tree.shortened_ms = command->u.fs.shortened_ms;
     const int rc = serve_change(&tree, command->u.fs.starts_history, result);
@@ -365,11 +369,15 @@ static int fs_apply(struct apply_context *context, const struct command *command
 
 static const struct field fields[] = {F_OWN(struct command, u.fs.name, field_name),
                                       F_PART(struct command, u.fs.request, fs_request_schema)};
-static const struct command_optional later_fields[] = {
-    {F_BOOL(struct command, u.fs.starts_history), NULL},  {F_UINT(struct command, u.fs.request.holder), NULL},
-    {F_STRING(struct command, u.fs.request.scope), NULL}, {F_BOOL(struct command, u.fs.has_records), NULL},
-    {F_BOOL(struct command, u.fs.is_part), NULL},         {F_BOOL(struct command, u.fs.saves_space), NULL},
-    {F_UINT(struct command, u.fs.shortened_ms), NULL},    COMMAND_LATER_END};
+static const struct command_optional later_fields[] = {{F_BOOL(struct command, u.fs.starts_history), NULL},
+                                                       {F_UINT(struct command, u.fs.request.holder), NULL},
+                                                       {F_STRING(struct command, u.fs.request.scope), NULL},
+                                                       {F_BOOL(struct command, u.fs.has_records), NULL},
+                                                       {F_BOOL(struct command, u.fs.is_part), NULL},
+                                                       {F_BOOL(struct command, u.fs.saves_space), NULL},
+                                                       {F_UINT(struct command, u.fs.shortened_ms), NULL},
+                                                       {F_BOOL(struct command, u.fs.has_mount_rules), NULL},
+                                                       COMMAND_LATER_END};
 
 static bool valid(const struct command *command) {
     if (command->u.fs.is_part && command->u.fs.request.op != FS_PATH_CHANGE) {
