@@ -49,6 +49,9 @@ struct shoal_fs_options {
      * refused for 30 seconds ends them. */
     bool is_reader;
     uint8_t padding_3[7];
+    /* With `caches`, this function makes the caller forget the content of an open file that another client may have
+     * changed. It runs like `drop_attributes`. */
+    shoal_fs_drop *drop_pages;
 };
 
 /* Returns an operation that lasts until it is freed, which drops the writes that it has not committed. It sends nothing
@@ -132,6 +135,7 @@ enum shoal_fs_flag {
     SHOAL_FS_FRAGMENT = 16384, /* the thread's next append may be the rest of this one, and must follow it directly */
     SHOAL_FS_DROPS_CAPABILITY = 32768, /* a write first removes the attribute security.capability */
     SHOAL_FS_DROPS_SET_IDS = 65536,    /* it first clears the set-user-ID and set-group-ID bits, as write(2) does */
+    SHOAL_FS_WRITE_ONLY = 131072,      /* the new handle does not read, and so needs no `drop_pages` */
 };
 
 enum shoal_fs_part {

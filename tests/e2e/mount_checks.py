@@ -426,6 +426,26 @@ def append_handles(a: Path, b: Path, _rounds: int) -> None:
         assert (b / "log").stat().st_mode & 0o7777 == mode and not os.listxattr(b / "log")
 
 
+def eventually(condition, what: str) -> None:
+    deadline = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < deadline, what
+        time.sleep(0.01)
+
+
+def open_pages(a: Path, b: Path, rounds: int) -> None:
+    """B keeps the file open and mapped. It reads only a half first, and calls nothing that would refresh the file."""
+    size = 8 * MIB
+    (a / "file").write_bytes(bytes(size))
+    with open(b / "file", "rb", buffering=0) as file, mmap.mmap(file.fileno(), 4096, prot=mmap.PROT_READ) as mapped:
+        for turn in range(1, 2 + rounds // 5):
+            assert os.pread(file.fileno(), 4096, 0) == mapped[:] == bytes([turn - 1]) * 4096
+            content = bytes([turn]) * size
+            with open(a / "file", "r+b") as writer:
+                writer.write(content)
+            eventually(lambda new=content: os.pread(file.fileno(), size, 0) == new, f"old pages in turn {turn}")
+
+
 def reopened_lock(a, b, _rounds):
     """The release of a lock is still waiting for a write when the next open file takes the lock."""
     writer = os.open(a / "file", os.O_WRONLY | os.O_CREAT)

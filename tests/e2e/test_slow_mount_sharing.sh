@@ -36,6 +36,7 @@ mount_at c 3 home
 
 check concurrent_appends
 check append_handles
+check open_pages
 
 unmount a
 unmount b

@@ -97,8 +97,9 @@ static inline bool adapter_has_leases(const struct fuse_adapter *adapter) {
 bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session);
 /* Returns false if too many are waiting. */
 bool invalidator_add(struct invalidator *v, struct page_range range);
-void invalidator_collect(struct invalidator *v); /* call when done_fd is readable */
-void invalidator_stop(struct invalidator *v);    /* after the kernel has ended the session */
+void invalidator_collect(struct invalidator *v);                    /* call when done_fd is readable */
+void invalidator_wait(const struct invalidator *v, int timeout_ms); /* until done_fd is readable */
+void invalidator_stop(struct invalidator *v);                       /* after the kernel has ended the session */
 
 /* metrics.c. The first prints its error, and metrics_close must follow it in any case. */
 bool metrics_open(struct fuse_adapter *adapter);
@@ -112,7 +113,7 @@ void metrics_close(struct mount_metrics *m);
 void adapter_open_system_log(struct fuse_adapter *adapter);
 void adapter_close_system_log(struct fuse_adapter *adapter);
 void adapter_log(struct fuse_adapter *adapter, const char *format, ...) __attribute__((format(printf, 2, 3)));
-shoal_fs_drop adapter_drop_attributes; /* its context is the adapter */
+shoal_fs_drop adapter_drop_attributes, adapter_drop_pages; /* their context is the adapter */
 /* Starts the call. From the template it takes `req`, `reply` and the members that the reply needs. */
 void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call);
 void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle *handle);

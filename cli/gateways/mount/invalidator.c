@@ -1,6 +1,7 @@
 /* A thread that drops the kernel's cached pages. That can wait for a request, so the mount's own thread must not. */
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -53,6 +54,10 @@ void invalidator_collect(struct invalidator *v) {
     if (eventfd_read(v->done_fd, &count) == 0) {
         v->done += count;
     }
+}
+
+void invalidator_wait(const struct invalidator *v, int timeout_ms) {
+    (void)poll(&(struct pollfd){.fd = v->done_fd, .events = POLLIN}, 1, timeout_ms);
 }
 
 void invalidator_stop(struct invalidator *v) {

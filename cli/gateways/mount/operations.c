@@ -78,10 +78,18 @@ static void on_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
          .data_size = strlen(target), .to = of_caller(req, S_IFLNK | 0777, 0));
 }
 
+static uint32_t access_of(const struct fuse_file_info *file) {
+    if ((file->flags & O_ACCMODE) == O_RDONLY) {
+        return 0;
+    }
+    return (file->flags & O_ACCMODE) == O_WRONLY ? SHOAL_FS_WRITES | SHOAL_FS_WRITE_ONLY : SHOAL_FS_WRITES;
+}
+
 static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *file) {
     struct shoal_fs_call call = {.kind = SHOAL_FS_CREATE, .inode = parent, .name = name, .to = of_caller(req, mode, 0)};
+    call.flags = access_of(file);
     if (!(file->flags & O_EXCL)) {
-        call.flags = SHOAL_FS_OR_OPEN | (file->flags & O_TRUNC ? SHOAL_FS_TRUNCATES : 0);
+        call.flags |= SHOAL_FS_OR_OPEN | (file->flags & O_TRUNC ? SHOAL_FS_TRUNCATES : 0);
     }
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file}, &call);
 }
@@ -237,9 +245,8 @@ static void on_removexattr(fuse_req_t req, fuse_ino_t inode, const char *name) {
 /* ---- content ---- */
 
 static void on_open(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
-    const uint32_t flags = (file->flags & O_ACCMODE) != O_RDONLY ? SHOAL_FS_WRITES : 0;
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file},
-                  &(struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode, .flags = flags});
+                  &(struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode, .flags = access_of(file)});
 }
 
 static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset, struct fuse_file_info *file) {

@@ -18,6 +18,7 @@
 #define LOG_EVERY_MS 1000
 #define SLOW_MS 1000
 #define SLOW_CLOSE_MS 10000
+#define DROP_WAIT_MS 50
 
 static void send_to_syslog(const char *line, size_t size) {
     syslog(LOG_DAEMON | LOG_ERR, "%.*s", (int)size - 1, line);
@@ -173,6 +174,25 @@ static void raise_size(const struct kernel_request *request) {
 static void drop_pages(struct fuse_adapter *adapter, struct page_range range) {
     if (!invalidator_add(&adapter->invalidator, range)) {
         adapter_log(adapter, "the kernel does not drop its cache fast enough, so reads may return old content");
+    }
+}
+
+static bool may_hold_pages(const struct fuse_adapter *adapter) {
+    const struct kernel_request *request = TAILQ_FIRST(&adapter->running);
+    while (request && request->kind != SHOAL_FS_READ && request->kind != SHOAL_FS_WRITE) {
+        request = TAILQ_NEXT(request, link);
+    }
+    return request != NULL;
+}
+
+/* The library acknowledges the recall next, and the other machine's close then returns. So this waits for the drop,
+ * but only briefly: a page may be locked by a request that this thread has yet to serve. */
+void adapter_drop_pages(void *context, uint64_t inode) {
+    struct fuse_adapter *adapter = context;
+    const bool is_idle = adapter->invalidator.done == adapter->invalidator.sent;
+    drop_pages(adapter, (struct page_range){.inode = inode});
+    if (is_idle && !may_hold_pages(adapter)) {
+        invalidator_wait(&adapter->invalidator, DROP_WAIT_MS);
     }
 }
 

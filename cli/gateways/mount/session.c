@@ -237,12 +237,12 @@ int session_run(const struct mount_params *params) {
     sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&adapter.running);
     TAILQ_INIT(&adapter.delayed);
-    adapter.fs = shoal_fs_open(params->shoal, params->bucket,
-                               SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true,
-                                             .caches = true, .is_flat = params->is_flat, .uid = getuid(),
-                                             .gid = getgid(), .directory = params->subdirectory,
-                                             .drop_attributes = grants ? adapter_drop_attributes : NULL,
-                                             .context = &adapter, .is_reader = params->is_reader));
+    adapter.fs = shoal_fs_open(
+        params->shoal, params->bucket,
+        SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true, .caches = true,
+                      .is_flat = params->is_flat, .uid = getuid(), .gid = getgid(), .directory = params->subdirectory,
+                      .drop_attributes = grants ? adapter_drop_attributes : NULL, .drop_pages = adapter_drop_pages,
+                      .context = &adapter, .is_reader = params->is_reader));
     if (!libfuse_load(&adapter.fuse)) {
         goto done;
     }

@@ -196,8 +196,9 @@ static void file_learn(struct mount_file *file, const struct fs_inode *inode, un
     file->has_rival |= inode->content > file->inode.content + (file->commit ? 1 : own);
     if (inode->content > file->inode.content + own) {
         blocks_drop(file);
-    } else if (file->paged == file->inode.content) {
-        file->paged = inode->content; /* the caller's pages have its own writes */
+    } else { /* The caller's pages have its own writes. */
+        file->paged = file->paged == file->inode.content ? inode->content : file->paged;
+        file->pages.content = file->pages.content == file->inode.content ? inode->content : file->pages.content;
     }
     file->inode = *inode;
     file->mount->keep.has_orphans |= inode->links == 0;
@@ -250,18 +251,24 @@ struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, u
 }
 
 /* A recall may overtake the response that carries its lease. */
+struct fs_inode mount_learn_leased(struct mount *mount, const struct fs_inode *inode, uint64_t holder, uint64_t tick) {
+    const bool is_leased = holder != 0 && is_undropped(mount, &mount->slots[inode->number % MOUNT_SLOTS], tick);
+    const struct fs_inode newest = mount_learn(mount, inode, 0);
+    struct mount_slot *slot = slot_find(mount, newest.number);
+    if (slot && is_leased && newest.change == inode->change) {
+        slot->leased_tick = ++mount->leases.tick;
+    }
+    return newest;
+}
+
 struct fs_inode call_learn(struct mount_call *call, const struct fs_inode *inode) {
     struct mount *mount = call->mount;
-    const bool is_leased =
-        call->sent.holder != 0 && is_undropped(mount, &mount->slots[inode->number % MOUNT_SLOTS], call->sent_tick);
-    const struct fs_inode newest = mount_learn(mount, inode, 0);
+    const struct fs_inode newest = mount_learn_leased(mount, inode, call->sent.holder, call->sent_tick);
     struct mount_slot *slot = slot_find(mount, newest.number);
     if (slot && mount->options.snapshot != 0) {
         slot->valid_until_ms = UINT64_MAX;
     } else if (slot && mount->flat) {
         slot->valid_until_ms = MAX(call->sent_ms + MOUNT_VALID_MS, slot->valid_until_ms);
-    } else if (slot && is_leased && newest.change == inode->change) {
-        slot->leased_tick = ++mount->leases.tick;
     }
     return newest;
 }

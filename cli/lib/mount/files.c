@@ -295,6 +295,8 @@ int call_open(struct mount_call *call, const struct fs_inode *inode) {
     handle->file = file;
     handle->writes = call->in.kind == SHOAL_FS_CREATE || (call->in.flags & SHOAL_FS_WRITES);
     LIST_INSERT_HEAD(&file->handles, handle, link);
+    file->pages.are_read |= !(call->in.flags & SHOAL_FS_WRITE_ONLY);
+    open_pages_add(file);
 
     /* The file may have been removed after this response was sent, and before the last list was made. */
     mount->keep.has_orphans |= inode->links == 0 || call->sent_ms <= mount->keep.listed_ms;

@@ -207,6 +207,7 @@ void file_written(struct mount_file *file, uint64_t end, int64_t now_ns) {
         client_op_schedule(&file->op);
     }
     file->shown_size = MAX(file->shown_size, end);
+    open_pages_add(file);
     batch->set.parts |= FS_SET_MODIFIED;
     batch->set.modified_ns = batch->now_ns = now_ns;
     if (file->lease) {
@@ -464,6 +465,7 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
     }
     if (!is_last) {
         file->paged = 0; /* Reads since that commit have laid these older writes over it. */
+        file->pages.content = 0;
     }
     for (struct dirty_block *block = TAILQ_FIRST(&file->flushing->blocks), *next; file->committing-- > 0;
          block = next) {

@@ -16,6 +16,7 @@
 #define MOUNT_LAST_LOOKUPS 64
 #define MOUNT_MESSAGE_SIZE 256
 #define MOUNT_DETACHED 64
+#define MOUNT_PAGE_CHECKS 16
 #define MOUNT_APPEND_MAX (16 * FS_BLOCK)
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
@@ -173,6 +174,14 @@ struct mount_file {
     uint64_t paged;        /* as in its slot */
     uint64_t shown_size;   /* as the caller knows it */
 
+    struct {
+        bool are_read; /* a handle could read them */
+        bool exist;    /* the caller may have some */
+        bool is_checking;
+        uint64_t content;               /* none is older */
+        uint64_t checked_ms, leased_ms; /* the last check, and the last that has named a holder */
+    } pages;                            /* see open_pages.c */
+
     struct write_batch batches[2];
     struct write_batch *dirty, *flushing;
     uint64_t started, ended, wanted; /* count the batches */
@@ -216,6 +225,12 @@ struct shoal_fs_handle {
     struct buf passed, passed_names; /* the entries before the page */
 };
 
+/* A FS_GETATTR for an open file without a lease. */
+struct page_check {
+    struct client_op *request; /* NULL: it is unused */
+    uint64_t inode, holder, tick;
+};
+
 struct mount_stats {
     size_t dirty_bytes, cached_bytes, name_bytes, xattr_bytes;
     uint32_t files, stores, blocks_ahead;
@@ -236,6 +251,7 @@ struct mount {
     TAILQ_HEAD(, cached_names) names;
     struct ahead_batch ahead[MOUNT_BATCHES_AHEAD];
     uint64_t batches_ahead;
+    struct page_check page_checks[MOUNT_PAGE_CHECKS];
     struct client_op *detached[MOUNT_DETACHED]; /* requests whose responses do not matter */
     uint64_t page_losses;                       /* how often the caller was found to have dropped its pages */
     struct mount_stats now;
@@ -430,6 +446,8 @@ const struct fs_inode *call_cached_inode(const struct mount_call *call);
 struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, unsigned own);
 /* The same for an inode that the call's request has read or created, which may have granted a lease. */
 struct fs_inode call_learn(struct mount_call *call, const struct fs_inode *inode);
+/* The same, without a call. The request has named this holder, or 0, and was sent at this tick. */
+struct fs_inode mount_learn_leased(struct mount *mount, const struct fs_inode *inode, uint64_t holder, uint64_t tick);
 void root_forget(struct mount *mount); /* because its counters restart if the bucket is created again */
 /* Finds the block or part that has all these bytes of the file. */
 struct cached_block *block_find(const struct mount_file *file, uint64_t offset, uint32_t size);
@@ -481,6 +499,12 @@ void append_lock_want(struct mount_file *file);
 bool append_lock_is_awaited(const struct mount_file *file);
 uint64_t append_lock_lease(const struct mount_file *file); /* 0 without one */
 void append_lock_release(struct mount_file *file);
+
+/* ---- open_pages.c ---- */
+
+void open_pages_add(struct mount_file *file);  /* at each call that may give the caller pages */
+void open_pages_drop(struct mount_file *file); /* accepts NULL */
+uint64_t open_pages_step(struct mount *mount); /* returns the time of its next work */
 
 /* ---- read_ahead.c ---- */
 

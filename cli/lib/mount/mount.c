@@ -78,8 +78,9 @@ static void mount_run(struct client_op *op) {
     const uint64_t lease_ms = lease_step((struct mount *)op);
     const uint64_t keep_ms = keep_step((struct mount *)op);
     const uint64_t poll_ms = leases_step((struct mount *)op);
-    const uint64_t renewal_ms = MIN(lease_ms, poll_ms);
-    client_op_schedule_at(op, MIN(renewal_ms, keep_ms));
+    const uint64_t check_ms = open_pages_step((struct mount *)op);
+    const uint64_t renewal_ms = MIN(lease_ms, poll_ms), file_ms = MIN(keep_ms, check_ms);
+    client_op_schedule_at(op, MIN(renewal_ms, file_ms));
 }
 
 static void mount_stop(struct client_op *op) {

@@ -64,7 +64,7 @@ void create_step(struct mount_call *call) {
         find_winner(call);
     } else if (!(call->in.flags & SHOAL_FS_TRUNCATES) || call_set(call, &(const struct fs_set){.parts = FS_SET_SIZE})) {
         call->in.kind = SHOAL_FS_OPEN;
-        call->in.flags = SHOAL_FS_WRITES;
+        call->in.flags = SHOAL_FS_WRITES | (call->in.flags & SHOAL_FS_WRITE_ONLY);
         continue_at(call, 0);
     }
 }

@@ -205,6 +205,7 @@ static bool note_read(struct mount_file *file, uint64_t offset, uint64_t length)
 
 void read_step(struct mount_call *call) {
     enum { STARTING, READING, CONFIRMING };
+    open_pages_add(call->file);
     if (call->stage == STARTING) {
         call->is_sequential = note_read(call->file, call->in.offset, call->in.length);
         call->stage = READING;

@@ -34,6 +34,7 @@ static void lease_recalled(struct mount *mount, uint64_t number) {
     lease_drop(mount, number);
     grants_recall(mount, number);
     wide_recall(file_find(mount, number));
+    open_pages_drop(file_find(mount, number));
     if (!slot) {
         return;
     }
@@ -98,10 +99,19 @@ void leases_want(struct mount *mount) {
     mount->leases.called_ms = mount_now_ms(mount);
 }
 
+static bool has_open_pages(const struct mount *mount) {
+    const struct mount_file *file = LIST_FIRST(&mount->files);
+    while (file && !file->pages.exist) {
+        file = LIST_NEXT(file, link);
+    }
+    return file != NULL;
+}
+
 /* A new holder begins with a recall, which delays no other client. */
 static bool is_quiet(const struct mount *mount) {
     const bool has_term = mount->leases.until_ms != 0;
-    return has_term && LIST_EMPTY(&mount->calls) && mount_now_ms(mount) >= mount->leases.called_ms + QUIET_MS;
+    const bool is_unused = LIST_EMPTY(&mount->calls) && mount_now_ms(mount) >= mount->leases.called_ms + QUIET_MS;
+    return has_term && is_unused && !has_open_pages(mount);
 }
 
 /* The term counts from the sending of the poll, so it ends before the one that the leader counts. */

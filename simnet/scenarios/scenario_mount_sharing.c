@@ -1,0 +1,58 @@
+/* Situations in which a mount could lose or hide data without an error. */
+#include "simnet/scenarios/mounted_internal.h"
+#include "simnet/scenarios/scenarios.h"
+
+static const struct shoal_fs_call read_call = {.kind = SHOAL_FS_READ, .length = 1};
+
+static void count_drop(void *drops, uint64_t inode) {
+    (void)inode;
+    ++*(uint32_t *)drops;
+}
+
+static struct mounted mount_with_pages(struct sim_fixture *d, uint32_t node, uint32_t *drops) {
+    return mount_with(d, node, (struct shoal_fs_options){.drop_pages = count_drop, .context = drops});
+}
+
+/* Leaves the mount with pages of its file, and with a lease on it. */
+static void read_pages(struct mounted *m, uint32_t *drops) {
+    for (int round = 0; round < 3; round++) {
+        (void)call(m, read_call);
+        fixture_run_for(m->d, FS_POLL_MS);
+    }
+    *drops = 0;
+}
+
+void scenario_mount_open_pages(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    uint32_t drops = 0;
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_with_pages(d, 2, &drops);
+    const uint64_t inode = call(&a, on_name(SHOAL_FS_LOOKUP, "file")).stat.inode;
+    open_file(&a, inode);
+    open_file(&b, inode);
+    (void)write_byte(&a);
+    read_pages(&b, &drops);
+    (void)write_byte(&a);
+    script_expect(s, drops == 1, "a commit returns while another kernel has old pages");
+
+    read_pages(&b, &drops);
+    (void)write_byte(&b);
+    fixture_run_for(d, 3 * FS_ORPHAN_MS);
+    script_expect(s, drops == 0, "a mount drops pages that no other has changed");
+    (void)write_byte(&a);
+    script_expect(s, drops == 1, "an idle mount returns the lease of an open file");
+
+    read_pages(&b, &drops);
+    suspend(&b, 2 * FS_TERM_MS);
+    (void)write_byte(&a);
+    fixture_run_for(d, 3 * FS_TERM_MS);
+    script_expect(s, drops == 1, "a mount keeps its pages after it has missed a recall");
+
+    fixture_run_for(d, 6 * FS_LEASE_MS);
+    read_pages(&b, &drops);
+    suspend(&b, 2 * FS_TERM_MS);
+    fixture_run_for(d, 3 * FS_TERM_MS);
+    script_expect(s, drops == 0, "the end of a term drops the pages of an unchanged file");
+    fixture_end(d);
+}
