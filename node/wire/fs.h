@@ -134,7 +134,8 @@ enum fs_flag {
     /* FS_WRITE appends. It is refused unless `offset` is the file's size, and the append lock is free or belongs to the
      * lease in `lock`. */
     FS_AT_END = 131072,
-    FS_MAY_MOVE = 262144, /* if the size is another, the group moves patches that fit to the end */
+    FS_MAY_MOVE = 262144,  /* if the size is another, the group moves patches that fit to the end */
+    FS_ONE_MOUNT = 524288, /* the lock conflicts with every lock of another mount */
 };
 
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */

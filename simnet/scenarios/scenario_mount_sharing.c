@@ -56,3 +56,46 @@ void scenario_mount_open_pages(struct script *s) {
     script_expect(s, drops == 0, "the end of a term drops the pages of an unchanged file");
     fixture_end(d);
 }
+
+/* Returns the same mount, with a handle of this file. */
+static struct mounted open_named(struct mounted m, const char *name) {
+    struct shoal_fs_call create = on_name(SHOAL_FS_CREATE, name);
+    create.flags = SHOAL_FS_OR_OPEN;
+    create.to.mode |= 0600;
+    m.handle = NULL;
+    m.handle = call(&m, create).handle;
+    script_require(m.d->script, m.handle != NULL, "a file is opened");
+    return m;
+}
+
+static struct shoal_fs_call sharing(enum shoal_fs_kind kind, uint32_t flags) {
+    return (struct shoal_fs_call){.kind = kind, .flags = flags, .lock = {.owner = 1, .mode = SHOAL_FS_SHARED}};
+}
+
+void scenario_mount_shared_memory(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    const struct shoal_fs_call share = sharing(SHOAL_FS_LOCK, 0);
+    uint32_t drops = 0;
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_with_pages(d, 2, &drops);
+    (void)call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
+    struct mounted a_log = open_named(a, "db-wal"), b_log = open_named(b, "db-wal");
+    script_expect(s, call(&a_log, share).error == 0 && call(&b_log, share).error == 0, "mounts cannot share a lock");
+
+    a = open_named(a, "db-shm");
+    b = open_named(b, "db-shm");
+    script_expect(s, call(&a, share).error == 0 && lock_byte(&a, 1) == 0, "two owners cannot share one mount's memory");
+    script_expect(s, call(&b, share).error == EAGAIN && lock_byte(&b, 2) == EAGAIN, "two mounts share memory");
+    script_expect(s, call(&b, sharing(SHOAL_FS_LOCK, SHOAL_FS_WAIT)).error == EBUSY, "LMDB waits for stale memory");
+    script_expect(s, call(&b, sharing(SHOAL_FS_TEST_LOCK, 0)).lock.mode == SHOAL_FS_EXCLUSIVE,
+                  "SQLite takes the memory of another mount for its own");
+
+    (void)call(&a_log, (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .data = "row", .data_size = 3});
+    (void)call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE});
+    script_expect(s, call(&b, share).error == 0, "the second mount does not get its turn");
+    script_expect(s, drops > 0, "the second mount keeps old pages of the log");
+    script_expect(s, call(&b_log, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR}).stat.size == 3,
+                  "the turn of the second mount begins before the log of the first is committed");
+    fixture_end(d);
+}

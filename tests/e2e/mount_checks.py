@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 MIB = 1 << 20
+OPEN_DATABASE = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('select * from t')"
 
 
 def fails(code, function, *args):
@@ -444,6 +445,40 @@ def open_pages(a: Path, b: Path, rounds: int) -> None:
             with open(a / "file", "r+b") as writer:
                 writer.write(content)
             eventually(lambda new=content: os.pread(file.fileno(), size, 0) == new, f"old pages in turn {turn}")
+
+
+def insert_wal_rows(top, number, barrier, count):
+    """Returns the rows that SQLite has reported as committed."""
+    committed: list[tuple[int, int]] = []
+    barrier.wait(60)
+    while len(committed) < count:
+        with contextlib.closing(sqlite3.connect(top / "db", timeout=120, isolation_level=None)) as database:
+            try:
+                database.execute("pragma synchronous = normal")
+                for _ in range(5):
+                    database.execute("insert into t values (?, ?)", (number, len(committed)))
+                    committed.append((number, len(committed)))
+            except sqlite3.OperationalError as error:
+                assert "lock" in str(error), error
+    return committed
+
+
+def shared_memory(a: Path, b: Path, rounds: int) -> None:
+    with contextlib.closing(sqlite3.connect(a / "db", isolation_level=None)) as database:
+        database.execute("pragma journal_mode = wal")
+        database.execute("create table t (writer, row)")
+        neighbour = subprocess.run([sys.executable, "-c", OPEN_DATABASE, a / "db"], check=False)
+        assert neighbour.returncode == 0, "two processes of one machine cannot share a database"
+    first, second = on_both(insert_wal_rows, a, b, rounds)
+    with contextlib.closing(sqlite3.connect(b / "db")) as database:
+        assert sorted(database.execute("select * from t")) == first + second
+
+    with open(a / "lock.mdb", "w+") as holder, open(b / "lock.mdb", "r+") as rival:  # These are the locks of LMDB.
+        fcntl.lockf(holder, fcntl.LOCK_SH, 1)
+        fails(errno.EAGAIN, fcntl.lockf, rival, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
+        fails(errno.EBUSY, fcntl.lockf, rival, fcntl.LOCK_SH, 1)
+        holder.close()
+        fcntl.lockf(rival, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
 
 
 def reopened_lock(a, b, _rounds):

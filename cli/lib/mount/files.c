@@ -295,6 +295,8 @@ int call_open(struct mount_call *call, const struct fs_inode *inode) {
     handle->file = file;
     handle->writes = call->in.kind == SHOAL_FS_CREATE || (call->in.flags & SHOAL_FS_WRITES);
     LIST_INSERT_HEAD(&file->handles, handle, link);
+    const struct mount_slot *slot = slot_find(mount, inode->number);
+    file->is_shared_memory |= slot && slot->is_shared_memory;
     file->pages.are_read |= !(call->in.flags & SHOAL_FS_WRITE_ONLY);
     open_pages_add(file);
 

@@ -32,6 +32,7 @@ struct mount_slot {
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */
     uint64_t refused_ms;        /* since when the locks of readers refuse a lock, or 0 */
     uint64_t refused_byte;      /* of the first such lock */
+    bool is_shared_memory;      /* by the name under which it was last seen */
     bool was_open;              /* this inode, or another that has had the slot */
     bool had_acl;               /* the caller has read one, also of another inode that has had the slot */
 
@@ -206,6 +207,8 @@ struct mount_file {
     uint64_t locked_content;      /* a reader's lease is known to have outlasted this `content` */
     uint32_t series, last_series; /* the locks taken since it had none, and in the period before */
     struct wide_lock *wide;       /* NULL until its first use */
+    bool is_shared_memory;
+    uint64_t owed; /* the batch that must end before the shared memory beside it is unlocked */
 };
 
 struct shoal_fs_handle {
@@ -316,11 +319,12 @@ struct mount_call {
     bool is_sequential;  /* a read */
     bool blocks_appends; /* a read that has waited for their commit */
     bool has_sent_wide;  /* it has caused a request for the wide lock */
-    bool preempts;       /* a lock that readers have refused for too long */
-    bool commits;        /* a write that waits for its commit */
-    int dropped_error;   /* of writes to its file that were dropped while it ran */
-    uint64_t batch;      /* that it waits for; 0: none yet */
-    uint64_t done;       /* bytes, or a count of its own */
+    bool has_flushed_siblings;
+    bool preempts;     /* a lock that readers have refused for too long */
+    bool commits;      /* a write that waits for its commit */
+    int dropped_error; /* of writes to its file that were dropped while it ran */
+    uint64_t batch;    /* that it waits for; 0: none yet */
+    uint64_t done;     /* bytes, or a count of its own */
     uint64_t resume_ms;
     uint64_t preceding_inode; /* that its thread has just found under another name */
 
@@ -592,6 +596,14 @@ void owner_unlocked(struct mount_file *file, const struct fs_lock *range);
 bool call_confirm_locks(struct mount_call *call);
 /* Whether a call has a FS_LOCK for this file. Without a file: whether any call has sent one. */
 bool mount_is_locking(const struct mount *mount, const struct mount_file *file);
+
+/* ---- shared_memory.c ---- */
+
+void shared_memory_named(struct mount *mount, uint64_t number, const char *name);
+bool shared_memory_is_foreign(const struct mount_call *call); /* whether the lock in its response is another mount's */
+void shared_memory_refuse(struct mount_call *call);
+void shared_memory_taken(const struct mount_file *file); /* before its first lock is recorded */
+bool shared_memory_may_leave(struct mount_call *call);   /* before an owner's last unlock; false until mount_wake */
 
 /* ---- wide_locks.c ---- */
 

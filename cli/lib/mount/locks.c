@@ -294,7 +294,10 @@ bool call_confirm_locks(struct mount_call *call) {
 
 static struct fs_request lock_request(const struct mount_call *call, enum fs_op op, const struct shoal_fs_lock *lock) {
     const uint64_t lease = call->mount->lease.id;
+    /* Without a lease, the group could not tell that a test comes from a reader. */
+    const bool is_reader_test = op == FS_TEST_LOCK && call->mount->options.is_reader;
     return (struct fs_request){.op = (uint8_t)op,
+                               .flags = call->file->is_shared_memory && !is_reader_test ? FS_ONE_MOUNT : 0,
                                .lease = op == FS_TEST_LOCK ? 0 : lease,
                                .inode = call->file->inode.number,
                                .lock = {.mode = (uint8_t)lock->mode,
@@ -313,7 +316,7 @@ void test_lock_step(struct mount_call *call) {
         call->result.lock = (struct shoal_fs_lock){.first = lock->first,
                                                    .last = lock->last,
                                                    .pid = lock->lease == call->mount->lease.group_id ? lock->pid : 0,
-                                                   .mode = lock->mode,
+                                                   .mode = shared_memory_is_foreign(call) ? FS_EXCLUSIVE : lock->mode,
                                                    .is_flock = lock->is_flock};
         call_finish(call, 0);
     }
@@ -334,6 +337,9 @@ static bool unlock(struct mount_call *call, const struct shoal_fs_lock *lock) {
         return true;
     }
     const bool is_last = covers(&request.lock, owner_find(file, lock->owner, lock->is_flock));
+    if (is_last && file->is_shared_memory && !call->is_requesting && !shared_memory_may_leave(call)) {
+        return false;
+    }
     const enum lock_route route = wide_route(call, &request.lock, is_last);
     if (route != LOCK_SENDS) {
         return route == LOCK_IS_RECORDED;
@@ -360,9 +366,17 @@ static void pause_waiter(struct mount_call *call) {
 
 static void lock_taken(struct mount_call *call, const struct fs_lock *lock) {
     end_starvation(call, lock);
+    if (call->file->is_shared_memory && LIST_EMPTY(&call->file->owners)) {
+        shared_memory_taken(call->file);
+    }
     call_describe(call, &call->file->inode);
     const int error = owner_add(call, lock);
     call_finish(call, error);
+}
+
+static bool may_wait(const struct mount_call *call) {
+    const bool shares_range = call->in.lock.mode == SHOAL_FS_SHARED && !call->in.lock.is_flock;
+    return (call->in.flags & SHOAL_FS_WAIT) && !(shares_range && shared_memory_is_foreign(call));
 }
 
 static void lock_responded(struct mount_call *call) {
@@ -376,8 +390,10 @@ static void lock_responded(struct mount_call *call) {
     } else if (response->refusal == FS_LOCKED && is_starved(call)) {
         call->preempts = true;
         client_op_schedule(&call->op);
-    } else if (response->refusal == FS_LOCKED && (call->in.flags & SHOAL_FS_WAIT)) {
+    } else if (response->refusal == FS_LOCKED && may_wait(call)) {
         pause_waiter(call);
+    } else if (response->refusal == FS_LOCKED && shared_memory_is_foreign(call)) {
+        shared_memory_refuse(call);
     } else if (response->refusal != FS_OK) {
         call_finish(call, mount_errno(0, response->refusal));
     } else {

@@ -19,6 +19,7 @@ static void finish_named(struct mount_call *call, const struct fs_inode *inode) 
     if (slot) {
         slot->directory = call->in.inode;
     }
+    shared_memory_named(call->mount, inode->number, call->in.name);
     mount_describe(call->mount, inode, true, &call->result.stat);
     if (call->in.kind == SHOAL_FS_LOOKUP) {
         call_report_acl_change(call);

@@ -51,6 +51,8 @@ static void find_winner(struct mount_call *call) {
     } else if (call->response->refusal != FS_OK || !surely_may_open(&call->in.to, &call->response->inode)) {
         call_finish(call, EEXIST);
     } else {
+        (void)mount_learn(call->mount, &call->response->inode, 0);
+        shared_memory_named(call->mount, call->response->inode.number, call->in.name);
         call->in.inode = call->response->inode.number;
         call_recall_grants(call);
         continue_at(call, TRUNCATING);

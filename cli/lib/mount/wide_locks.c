@@ -124,7 +124,7 @@ static void wide_step(struct client_op *op) {
 
 /* A read lease shows that the swarm knows wide locks, and a rival recalls it. */
 static bool may_widen(const struct mount_file *file, const struct fs_lock *lock) {
-    if (lock->mode == FS_UNLOCKED || lock->is_flock || file->last_series < SERIES_MIN) {
+    if (lock->mode == FS_UNLOCKED || lock->is_flock || file->is_shared_memory || file->last_series < SERIES_MIN) {
         return false;
     }
     if (fs_is_reader_lease(lock->lease)) {

@@ -86,6 +86,15 @@ static bool excludes(const struct fs_lock *lock, const struct fs_lock *other) {
     return is_exclusive && (!fs_is_reader_lease(lock->lease) || lock->lease == other->lease);
 }
 
+/* Programs that coordinate through a mapping of the file must all run on one machine, unless they only read. */
+static bool is_of_other_mount(const struct fs_tree *tree, const struct fs_lock *held, const struct fs_lock *requested) {
+    const bool has_rule = tree->has_mount_rules || !tree->context;
+    if (!has_rule || !(tree->request->flags & FS_ONE_MOUNT) || held->lease == requested->lease) {
+        return false;
+    }
+    return !fs_is_reader_lease(held->lease) || !fs_is_reader_lease(requested->lease);
+}
+
 /* Adds to tree->data the remainder of a held lock. The wanted lock absorbs its owner's ranges of the same mode. */
 static void place_beside(struct fs_tree *tree, const struct fs_lock *held, const struct fs_lock *requested,
                          struct fs_lock *wanted, uint32_t *count) {
@@ -112,7 +121,8 @@ static void place_beside(struct fs_tree *tree, const struct fs_lock *held, const
     if ((fs_lock_is_wide(held) || fs_is_reader_lease(held->lease)) && tree->response.lock.mode != FS_UNLOCKED) {
         return; /* A certain conflict needs no retry, and no preemption. */
     }
-    if (overlaps && (excludes(held, requested) || excludes(requested, held)) && requested->mode != FS_UNLOCKED) {
+    const bool collides = overlaps && (excludes(held, requested) || excludes(requested, held));
+    if ((collides || is_of_other_mount(tree, held, requested)) && requested->mode != FS_UNLOCKED) {
         tree->response.lock = *held;
     }
 }
