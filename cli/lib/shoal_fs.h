@@ -79,9 +79,9 @@ enum shoal_fs_kind {
      * stored bytes, except in a flat bucket. */
     SHOAL_FS_OPEN,
     SHOAL_FS_READ, /* handle, offset, length -> data */
-    /* handle, offset, data. It is buffered for up to five seconds. With SHOAL_FS_DURABLE it ends when it is committed.
-     * With SHOAL_FS_APPEND it goes, in one piece, to the end that the file has at the commit, and sets is_changed if
-     * `offset` may be another. An append has at most 16 MiB. */
+    /* handle, offset, data. It is buffered for up to five seconds. With SHOAL_FS_DURABLE, or if it may not fit, it ends
+     * when it is committed. With SHOAL_FS_APPEND it goes, in one piece, to the end that the file has at the commit, and
+     * sets is_changed if `offset` may be another. An append has at most 16 MiB. */
     SHOAL_FS_WRITE,
     SHOAL_FS_FSYNC,    /* handle: commits the file's writes, and reports their failure once for each handle */
     SHOAL_FS_CLOSE,    /* handle, lock: owner. Also releases its locks of fcntl(2), but keeps the failure. */

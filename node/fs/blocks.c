@@ -53,6 +53,7 @@ static void chunk_stored(void *ctx, const struct files_result *result) {
         finish(call, result->status, NULL);
         return;
     }
+    fs_space_take(call->fs, result->size);
     buf_init(&data, FS_DATA_MAX);
     call->stored.chunk.size = (uint32_t)result->size;
     call->stored.chunk.digest = result->chunk;

@@ -20,6 +20,11 @@ struct fs {
     LIST_HEAD(, stripe_lookup) lookups;
     uint32_t lookup_count;
 
+    struct {
+        uint64_t bytes, read_ms;
+        uint64_t stored_bytes[2]; /* in this period and the one before, which pings may not show yet */
+    } space;
+
     /* Read leases, in all groups. */
     struct led_trees *led;
     uint32_t holders, lease_words;
@@ -74,6 +79,10 @@ void fs_blocks_begin(struct fs_call *call, struct space_bytes patches);
 /* Decodes the result of a FS_BLOCK_ROW. After a refusal, `ret_block` is unchanged. */
 int fs_decode_block_row(const uint8_t *result, size_t size, struct fs_response *ret_response,
                         struct fs_block *ret_block);
+
+/* space.c */
+uint64_t fs_space_bytes(struct fs *fs); /* that the nodes surely accept */
+void fs_space_take(struct fs *fs, uint64_t bytes);
 
 /* stripes.c */
 void fs_stripes_advance(const struct fs_call *call); /* inside the callback of its successful fetch */

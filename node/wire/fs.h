@@ -138,6 +138,11 @@ enum fs_flag {
     FS_ONE_MOUNT = 524288, /* the lock conflicts with every lock of another mount */
 };
 
+/* In the responses to these, `number` is 1 more than the bytes that still fit, or 0 if it is unknown. */
+static inline bool fs_reports_space(uint8_t op) {
+    return op == FS_LOOKUP || op == FS_CREATE || op == FS_SETATTR || op == FS_WRITE;
+}
+
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
 #define FS_REFUSALS(X)                                                                                 \
     X(INVALID, EINVAL)                                                                                 \

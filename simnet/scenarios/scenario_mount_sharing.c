@@ -99,3 +99,36 @@ void scenario_mount_shared_memory(struct script *s) {
                   "the turn of the second mount begins before the log of the first is committed");
     fixture_end(d);
 }
+
+static struct shoal_fs_call writing(uint64_t offset, size_t size) {
+    static const uint8_t zeros[FS_BLOCK];
+    return (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .offset = offset, .data = zeros, .data_size = size};
+}
+
+void scenario_mount_space(struct script *s) {
+    enum { QUOTA = 100000 };
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    struct mounted m = a;
+    open_file(&m, call(&a, on_name(SHOAL_FS_LOOKUP, "file")).stat.inode);
+    script_expect(s, call_cached(&m, writing(0, QUOTA / 10)) == 0, "a write waits although there is ample space");
+    (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE});
+
+    set_bucket(&a, (struct bucket_settings){.changed_ms = 1, .bytes_max = QUOTA});
+    m = open_named(a, "large");
+    script_expect(s, call(&m, writing(0, QUOTA)).error == EDQUOT, "only a close reports a full quota");
+    m = open_named(a, "sparse");
+    script_require(s, write_byte(&m) == 0, "a commit succeeds again");
+    script_expect(s, call(&m, writing(QUOTA, 1)).error == EDQUOT, "only a close reports the zeros before a write");
+    m = open_named(a, "small");
+    script_require(s, write_byte(&m) == 0, "a commit succeeds again");
+    script_expect(s, call_cached(&m, writing(0, 1)) == 0, "a write waits although it surely fits into the quota");
+
+    struct mounted filler = open_named(b, "filler");
+    script_require(s, call(&filler, writing(0, QUOTA * 89 / 100)).error == 0, "another mount fills the quota");
+    fixture_run_for(d, 2 * FS_POLL_MS);
+    script_expect(s, call(&m, writing(1, QUOTA / 20)).error == EDQUOT, "a mount relies on an old report of space");
+    fixture_end(d);
+}

@@ -682,6 +682,7 @@
     X(mount_slow_append, "mount-slow-append", "an append that takes several commits, beside another writer")           \
     X(client_appenders, "client-appenders", "I5, records of mounts that append to one file, crash and pause")          \
     X(mount_shared_memory, "mount-shared-memory", "two mounts lock the shared memory of a database")                   \
+    X(mount_space, "mount-space", "writes that may not fit into a quota")                                              \
     X(mount_open_pages, "mount-open-pages", "changes of a file that another mount keeps open")                         \
     X(mount_unsure_lock, "mount-unsure-lock", "a lock whose grant does not reach the mount")                           \
     X(mount_slow_uplink, "mount-slow-uplink",                                                                          \

@@ -521,21 +521,27 @@ def upgrades(a, b, _rounds):
     on_both(upgrade, a, b)
 
 
+def write_all(fd: int, content: bytes) -> None:
+    while content:
+        content = content[os.write(fd, content) :]
+
+
 def over_quota(a, _b, _rounds):
     """A's bucket has a quota of 3 MB."""
     (a / "document").write_text("good")
     draft = os.open(a / "draft", os.O_WRONLY | os.O_CREAT)
-    os.write(draft, os.urandom(4 * MIB))
+    fails(errno.EDQUOT, write_all, draft, os.urandom(4 * MIB))
     for _ in range(2):
         fails(errno.EDQUOT, os.rename, a / "draft", a / "document")
     fails(errno.EDQUOT, os.close, os.dup(draft))
     fails(errno.EDQUOT, os.fsync, draft)
     assert (a / "document").read_text() == "good"
+    os.ftruncate(draft, 0)
 
     # A shell ignores the result of close.
     closed = os.open(a / "closed", os.O_WRONLY | os.O_CREAT)
     (a / "filler").write_bytes(os.urandom(2_900_000))
-    os.pwrite(closed, b"new", MIB // 2)
+    fails(errno.EDQUOT, os.pwrite, closed, b"new", MIB // 2)
     fails(errno.EDQUOT, os.close, closed)
     fails(errno.EDQUOT, os.rename, a / "closed", a / "document")
     assert (a / "document").read_text() == "good"

@@ -28,7 +28,7 @@ check() { # NAME
     ok "$1"
 }
 
-swarm 3 --arcs 4
+swarm 3 --arcs 4 --capacity "$((150 + ${ROUNDS:-30} * 2))MiB"
 shoal 1 bucket create home layout=fs || fail 'no bucket'
 mount_at a 1 home
 mount_at b 2 home
@@ -43,3 +43,29 @@ grep -q 'another machine has opened' "$work/b.log" || fail 'a refused database i
 unmount a
 unmount b
 unmount c
+
+# As in most programs, nothing checks the result of close here.
+print_into() { # FILE BYTES
+    python3 -c 'import os, sys
+rest = os.urandom(int(sys.argv[1]))
+while rest:
+    rest = rest[os.write(1, rest) :]' "$2" >"$1"
+}
+
+shoal 1 bucket create small layout=fs size=1MB || fail 'no second bucket'
+mount_at a 1 small
+print_into "$work/a/fits" 600000 || fail 'a file that fits into the quota is refused'
+print_into "$work/a/large" 600000 2>"$work/error" && fail 'a program does not learn that the quota is full'
+grep -q 'quota exceeded' "$work/error" || fail 'no EDQUOT'
+unmount a
+ok 'a write reports a full quota'
+
+mount_at a 1 home
+files=0
+while print_into "$work/a/fill$files" 12000000 2>"$work/error"; do
+    [ "$(wc -c <"$work/a/fill$files")" = 12000000 ] || fail 'a program does not learn that the swarm is full'
+    files=$((files + 1))
+done
+grep -q 'No space left' "$work/error" || fail 'no ENOSPC'
+unmount a
+ok "a write reports a full swarm, after $files files"

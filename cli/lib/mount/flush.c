@@ -257,7 +257,7 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
     }
 
     file->mount->has_dropped_writes = true;
-    file->mount->expects_refusal = refusal == FS_OVER_QUOTA || status == ERR_DENIED;
+    file->mount->expects_refusal = refusal == FS_OVER_QUOTA || status == ERR_DENIED || status == ERR_NO_SPACE;
     /* The dirty batch counts as started and ended too, so that the calls that wait for it get the error. */
     if (file->dirty->count > 0) {
         file->started++;
@@ -454,6 +454,7 @@ static bool prepare_retry(struct mount_file *file, const struct fs_response *res
 static void commit_succeeded(struct mount_file *file, const struct fs_response *response) {
     CHECK(file->committing <= file->flushing->count);
     file->mount->expects_refusal = false;
+    space_learn(file->mount, FS_WRITE, response);
     /* A block that was loaded after a later commit must not get these writes again. */
     const struct fs_inode newest = mount_learn(file->mount, &response->inode, 1);
     const bool has_moved = file->flushing->appends && file->committing == file->flushing->count &&

@@ -266,7 +266,11 @@ struct mount {
     char message[MOUNT_MESSAGE_SIZE]; /* of the last request that has failed */
 
     struct incomplete_file *incomplete; /* MOUNT_SLOTS, by inode number */
-    bool expects_refusal;               /* the last commit has failed for a quota or for missing rights */
+    bool expects_refusal;               /* the last commit has failed for lack of space or of rights */
+    struct {
+        uint64_t bytes;    /* that still fit, in the quota and on the nodes */
+        uint64_t until_ms; /* it is unknown from then on */
+    } space;
 
     struct {
         uint64_t id;       /* 0: none */
@@ -503,6 +507,11 @@ void append_lock_want(struct mount_file *file);
 bool append_lock_is_awaited(const struct mount_file *file);
 uint64_t append_lock_lease(const struct mount_file *file); /* 0 without one */
 void append_lock_release(struct mount_file *file);
+
+/* ---- free_space.c ---- */
+
+void space_learn(struct mount *mount, uint8_t op, const struct fs_response *response); /* from any response */
+bool space_is_sure(const struct mount_file *file);                                     /* for its buffered writes */
 
 /* ---- open_pages.c ---- */
 

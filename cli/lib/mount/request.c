@@ -259,6 +259,7 @@ bool call_send(struct mount_call *call, const struct fs_request *request) {
         call_fail(call, rc);
         return false;
     }
+    space_learn(call->mount, call->sent.op, call->response);
     const bool has_root = call->response->inode.number == FS_ROOT || call->response->directory.number == FS_ROOT;
     call->has_late_root |= has_root && call->sent_tick < call->mount->leases.dropped_tick;
     return true;

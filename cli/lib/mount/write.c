@@ -81,8 +81,8 @@ void write_step(struct mount_call *call) {
     if (!buffer(call, call->in.offset, call->in.data, call->in.data_size)) {
         return;
     }
-    /* Many programs check the result of a write, but not that of a close. The rest of a fragment commits both. */
-    call->commits |= is_durable || (call->mount->expects_refusal && !(call->in.flags & SHOAL_FS_FRAGMENT));
+    /* The rest of a fragment commits both. */
+    call->commits |= is_durable || (!(call->in.flags & SHOAL_FS_FRAGMENT) && !space_is_sure(call->file));
     if (call->commits) {
         fsync_step(call);
     } else {

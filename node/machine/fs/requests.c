@@ -3,6 +3,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/machine/command_row_internal.h"
 #include "node/machine/fs/fs_internal.h"
 #include "node/machine/fs/layout_internal.h"
@@ -127,6 +128,15 @@ static int record_refusal(struct fs_tree *tree, int rc) {
     return 0;
 }
 
+/* The node that responds lowers the figure to the space of the disks. */
+static void report_space(struct fs_tree *tree) {
+    const struct bucket_value *bucket = &tree->partition.value;
+    const uint64_t left = saturating_sub(bucket->settings.bytes_max, bucket->count.bytes);
+    if (tree->response.refusal == FS_OK) {
+        tree->response.number = bucket->settings.bytes_max == 0 ? UINT64_MAX : 1 + MIN(left, UINT64_MAX - 1);
+    }
+}
+
 static int respond(struct fs_tree *tree, struct buf *out) {
     if (!tree->response.data.bytes) {
         tree->response.data = fs_bytes_of(&tree->data);
@@ -160,6 +170,9 @@ static int serve_query(struct fs_tree *tree, struct buf *out) {
     }
     const int rc = run_query(tree);
     TRY(record_refusal(tree, rc));
+    if (fs_reports_space(tree->request->op) && bucket_get(tree) == 0) {
+        report_space(tree);
+    }
     return respond(tree, out);
 }
 
@@ -324,6 +337,9 @@ static int serve_change(struct fs_tree *tree, bool starts_history, struct comman
         return 0;
     }
     TRY(rc);
+    if (tree->has_mount_rules && fs_reports_space(tree->request->op)) {
+        report_space(tree);
+    }
     TRY(report_reads(tree));
     TRY(respond(tree, &tree->context->row));
     result->response = fs_bytes_of(&tree->context->row); /* The caller encodes it before the buffer is reused. */
