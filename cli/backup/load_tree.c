@@ -135,8 +135,9 @@ static int set_attributes(struct name_job *j, uint64_t inode) {
                                                 .data_size = xattr.size};
         TRY(access_do(access, set_xattr, j->name));
     }
-    const struct shoal_fs_call set_stat = {
-        .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = ATTRIBUTES, .to = j->stat};
+    const bool is_unset_root = inode == SHOAL_FS_ROOT && j->stat.device != 0; /* It keeps showing its mount point. */
+    const uint32_t parts = is_unset_root ? SHOAL_FS_ACCESSED | SHOAL_FS_MODIFIED : ATTRIBUTES;
+    const struct shoal_fs_call set_stat = {.kind = SHOAL_FS_SETATTR, .inode = inode, .parts = parts, .to = j->stat};
     return access_do(access, set_stat, j->name);
 }
 

@@ -52,6 +52,10 @@ struct shoal_fs_options {
     /* With `caches`, this function makes the caller forget the content of an open file that another client may have
      * changed. It runs like `drop_attributes`. */
     shoal_fs_drop *drop_pages;
+    /* Unless `root_mode` is 0, the root shows these until a client sets its mode or its owner. Otherwise such a root
+     * has the `device` 1. */
+    uint32_t root_mode, root_uid, root_gid;
+    uint8_t padding_4[4];
 };
 
 /* Returns an operation that lasts until it is freed, which drops the writes that it has not committed. It sends nothing

@@ -199,6 +199,8 @@ struct fs_inode {
 };
 extern const struct schema fs_inode_schema;
 
+#define FS_UNSET_ROOT 1 /* as the `device` of a root whose mode and owner nobody has set */
+
 enum fs_set_part {
     FS_SET_MODE = 1,
     FS_SET_UID = 2,

@@ -132,3 +132,32 @@ void scenario_mount_space(struct script *s) {
     script_expect(s, call(&m, writing(1, QUOTA / 20)).error == EDQUOT, "a mount relies on an old report of space");
     fixture_end(d);
 }
+
+static bool root_is(struct mounted *m, uint32_t mode, uint32_t uid) {
+    const struct shoal_fs_stat root = call(m, on_name(SHOAL_FS_GETATTR, NULL)).stat;
+    return root.mode == (FS_DIRECTORY | mode) && root.uid == uid;
+}
+
+static void check_root(struct script *s, uint32_t protocol_cap) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .protocol_cap = protocol_cap});
+    struct mounted a = mount_with(d, 1, (struct shoal_fs_options){.root_mode = 0700, .root_uid = 7});
+    struct mounted b = mount_with(d, 2, (struct shoal_fs_options){.root_mode = 0750, .root_uid = 8});
+    struct shoal_fs_call chmod = {.kind = SHOAL_FS_SETATTR, .inode = FS_ROOT, .parts = SHOAL_FS_MODE, .to.mode = 01777};
+    change_bucket(&a, BUCKET, BUCKET_CREATE);
+    script_expect(s, root_is(&a, 0700, 7), "an empty root is open to all users");
+    (void)make_directory(&a, FS_ROOT, "first");
+    if (protocol_cap != 0) {
+        script_expect(s, root_is(&a, 01777, 0), "the root of an existing file system changes");
+    } else {
+        script_expect(s, root_is(&a, 0700, 7) && root_is(&b, 0750, 8), "the first name opens the root to all users");
+        (void)call(&a, chmod);
+        script_expect(s, root_is(&a, 01777, 7) && root_is(&b, 01777, 7), "a root does not keep what a client has set");
+    }
+    fixture_end(d);
+}
+
+void scenario_mount_unset_root(struct script *s) {
+    check_root(s, PROTOCOL_OLDEST);
+    check_root(s, 0);
+}

@@ -44,6 +44,29 @@ unmount a
 unmount b
 unmount c
 
+mode_of() { stat -c %a "$1"; }
+shoal 1 bucket create private layout=fs || fail 'no private bucket'
+shoal 1 bucket create flat || fail 'no ordinary bucket'
+chmod 700 "$work/a"
+chmod 750 "$work/b"
+for bucket in flat private; do
+    head -c 2000000 /dev/urandom | shoal 1 put - "$bucket/file" || fail 'no file'
+    mount_at a 1 "$bucket"
+    [ "$(mode_of "$work/a")" = 700 ] || fail "the root of $bucket does not show the mode of its mount point"
+    unmount a
+done
+shoal 1 backup "$work/backup" >/dev/null || fail 'no backup'
+shoal 1 restore --overwrite "$work/backup" private/ >/dev/null || fail 'no restore'
+mount_at a 1 private
+mount_at b 2 private
+mkdir "$work/a/directory"
+[ "$(mode_of "$work/a") $(mode_of "$work/b")" = '700 750' ] || fail 'a restore or a new name sets the root'
+chmod 1777 "$work/a"
+[ "$(mode_of "$work/b")" = 1777 ] || fail 'the root does not keep its mode'
+unmount a
+unmount b
+ok 'a root shows the mode of its mount point until it is set'
+
 # As in most programs, nothing checks the result of close here.
 print_into() { # FILE BYTES
     python3 -c 'import os, sys

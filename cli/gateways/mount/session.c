@@ -50,15 +50,14 @@ static void clear_stale_mount(const char *directory) {
 }
 
 /* Sets errno if it returns false. */
-static bool resolve_directory(const char *path, char out[PATH_MAX]) {
-    struct stat status;
+static bool resolve_directory(const char *path, char out[PATH_MAX], struct stat *ret_status) {
     if (!realpath(path, out)) {
         return false;
     }
-    if (stat(out, &status) != 0) {
+    if (stat(out, ret_status) != 0) {
         return false;
     }
-    if (!S_ISDIR(status.st_mode)) {
+    if (!S_ISDIR(ret_status->st_mode)) {
         errno = ENOTDIR;
         return false;
     }
@@ -66,16 +65,11 @@ static bool resolve_directory(const char *path, char out[PATH_MAX]) {
 }
 
 /* libfuse prints its own errors. Only root may admit other users without an entry in /etc/fuse.conf. */
-static bool session_mount(struct fuse_adapter *adapter) {
+static bool session_mount(struct fuse_adapter *adapter, const char *directory) {
     const struct mount_params *params = adapter->params;
-    char program[] = "shoal", option[] = "-o", *options = NULL, directory[PATH_MAX];
+    char program[] = "shoal", option[] = "-o", *options = NULL;
     struct fuse_lowlevel_ops operations;
 
-    clear_stale_mount(params->directory);
-    if (!resolve_directory(params->directory, directory)) {
-        cli_error("mount: %s: %s; the mount point must be a directory that exists", params->directory, strerror(errno));
-        return false;
-    }
     const int size = asprintf(&options, "fsname=%s,subtype=shoal,default_permissions,noatime%s%s%s%s", params->bucket,
                               geteuid() == 0 ? ",allow_other" : "", params->options ? "," : "",
                               params->options ? params->options : "", params->read_only ? ",ro" : "");
@@ -231,9 +225,16 @@ static int run_mounted(struct fuse_adapter *adapter) {
 int session_run(const struct mount_params *params) {
     struct fuse_adapter adapter = {.params = params, .top = params->top, .usable.bytes = SHOAL_USABLE_UNKNOWN};
     int exit_code = CLI_FAILED;
+    char directory[PATH_MAX];
+    struct stat point;
     /* The kernel's timeouts stand still during a suspend, so a grant could outlast its lease. */
     const bool grants = !sys_may_suspend();
 
+    clear_stale_mount(params->directory);
+    if (!resolve_directory(params->directory, directory, &point)) {
+        cli_error("mount: %s: %s; the mount point must be a directory that exists", params->directory, strerror(errno));
+        return CLI_FAILED;
+    }
     sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&adapter.running);
     TAILQ_INIT(&adapter.delayed);
@@ -242,14 +243,16 @@ int session_run(const struct mount_params *params) {
         SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true, .caches = true,
                       .is_flat = params->is_flat, .uid = getuid(), .gid = getgid(), .directory = params->subdirectory,
                       .drop_attributes = grants ? adapter_drop_attributes : NULL, .drop_pages = adapter_drop_pages,
-                      .context = &adapter, .is_reader = params->is_reader));
+                      .context = &adapter, .is_reader = params->is_reader,
+                      .root_mode = point.st_mode & ~(mode_t)(S_ISUID | S_ISGID), .root_uid = point.st_uid,
+                      .root_gid = point.st_gid));
     if (!libfuse_load(&adapter.fuse)) {
         goto done;
     }
     if (!metrics_open(&adapter)) {
         goto done;
     }
-    if (!session_mount(&adapter)) {
+    if (!session_mount(&adapter, directory)) {
         goto done;
     }
 

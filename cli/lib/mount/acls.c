@@ -144,6 +144,11 @@ void change_acl_or_xattr_step(struct mount_call *call) {
         return;
     }
 
+    enum { KEEPING_ROOT, CHANGING };
+    if (call->stage == KEEPING_ROOT && kind == FS_ACCESS_ACL && request.data.size > 0 && !call_keep_root(call)) {
+        return;
+    }
+    call->stage = CHANGING;
     const bool is_open = call_holds(call, request.inode);
     if (change_without_acl(call, kind, request.data)) {
         return;

@@ -9,6 +9,7 @@
 
 #define NAMED_MARGIN_MS 1000 /* the caller counts a name's time from when it gets the result */
 #define REPEAT_MS 5000       /* from an open's ESTALE to the lookup of its repetition */
+#define ACCESS_PARTS (FS_SET_MODE | FS_SET_UID | FS_SET_GID)
 
 /* ---- files ---- */
 
@@ -120,6 +121,24 @@ bool call_holds(struct mount_call *call, uint64_t number) {
 
 /* ---- attributes ---- */
 
+/* A root without a change has no row. A client that sets only an ACL leaves the mark. */
+static bool is_unset_root(const struct mount *mount, const struct fs_inode *root) {
+    const bool is_marked = root->device == FS_UNSET_ROOT && !(root->xattr_bytes & FS_ACCESS_ACL);
+    return mount->flat || root->change == 0 || is_marked;
+}
+
+static void show_root(struct mount *mount, struct fs_inode *root) {
+    const struct shoal_fs_options *options = &mount->options;
+    const bool is_unset = is_unset_root(mount, root);
+    mount->shows_own_root = is_unset && options->root_mode != 0;
+    root->device = is_unset && !mount->shows_own_root ? FS_UNSET_ROOT : 0;
+    if (mount->shows_own_root) {
+        root->mode = FS_DIRECTORY | (options->root_mode & FS_PERMISSIONS);
+        root->uid = options->root_uid;
+        root->gid = options->root_gid;
+    }
+}
+
 void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_named, struct shoal_fs_stat *out) {
     const struct mount_file *file = file_find(mount, inode->number);
     struct fs_inode current;
@@ -128,6 +147,9 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
         current.stored = file_stored(file);
     } else {
         current = *inode;
+    }
+    if (current.number == FS_ROOT) {
+        show_root(mount, &current);
     }
 
     const uint64_t now = mount_now_ms(mount);
@@ -263,8 +285,26 @@ bool call_set(struct mount_call *call, const struct fs_set *set) {
     return false;
 }
 
+/* Adds the parts that the root only shows, which would otherwise fall back to those of the group. */
+static struct fs_set with_shown_root(const struct mount_call *call, struct fs_set set) {
+    const struct shoal_fs_options *options = &call->mount->options;
+    if (call->in.inode != FS_ROOT || !call->mount->shows_own_root) {
+        return set;
+    }
+    set.mode = set.parts & FS_SET_MODE ? set.mode : options->root_mode;
+    set.uid = set.parts & FS_SET_UID ? set.uid : options->root_uid;
+    set.gid = set.parts & FS_SET_GID ? set.gid : options->root_gid;
+    set.parts |= ACCESS_PARTS;
+    return set;
+}
+
+bool call_keep_root(struct mount_call *call) {
+    const struct fs_set set = with_shown_root(call, (struct fs_set){0});
+    return (set.parts == 0 && !call->is_requesting) || call_set(call, &set);
+}
+
 void setattr_step(struct mount_call *call) {
-    const struct fs_set set = set_of(call);
+    const struct fs_set set = call->in.parts & ACCESS_PARTS ? with_shown_root(call, set_of(call)) : set_of(call);
     const bool is_open = call_holds(call, call->in.inode);
     if (is_open && !(set.parts & FS_SET_SIZE) && !call->request && may_set_with_writes(call->file, &set)) {
         set_with_writes(call->file, &set, call->in.now_ns);

@@ -260,6 +260,7 @@ struct mount {
     struct mount_stats now;
     struct flat_inodes *flat;         /* NULL unless the bucket is flat */
     struct mount_slot *slots;         /* MOUNT_SLOTS, by inode number */
+    bool shows_own_root;              /* the root was last described with the options' mode and owner */
     bool has_dropped_writes;          /* ever */
     uint64_t space_due_ms;            /* a full swarm has freed the files that this mount removed by this time */
     uint64_t unnamed_until_ms;        /* the caller may cache no name of a file until then */
@@ -573,6 +574,7 @@ int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns
 /* Changes attributes after the buffered writes, and describes the inode. Returns false while it waits, or has failed.
  */
 bool call_set(struct mount_call *call, const struct fs_set *set);
+bool call_keep_root(struct mount_call *call); /* stores the mode and the owner that its inode only shows; as call_set */
 mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 
 /* ---- the other calls ---- */

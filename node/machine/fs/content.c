@@ -282,6 +282,9 @@ int fs_setattr(struct fs_tree *tree) {
         if (fs_is_directory(inode) && sets_access) {
             TRY(fs_description_adopt(tree, inode));
         }
+        if (inode->number == FS_ROOT && sets_access) {
+            inode->device = 0;
+        }
     }
     fs_set_apply(set, inode);
     return fs_inode_changed(tree, inode);

@@ -13,6 +13,7 @@ int fs_inode_find(const struct fs_tree *tree, uint64_t number, struct fs_inode *
     int rc = fs_row_get(tree, &key, &value);
     if (rc == ERR_NOT_FOUND && number == FS_ROOT) {
         *out = (struct fs_inode){.number = FS_ROOT, .mode = ROOT_MODE, .links = 2, .parent = FS_ROOT};
+        out->device = tree->has_mount_rules ? FS_UNSET_ROOT : 0; /* The first change stores it. */
         return 0;
     }
     if (rc != 0) {
