@@ -481,6 +481,22 @@ def shared_memory(a: Path, b: Path, rounds: int) -> None:
         fcntl.lockf(rival, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
 
 
+def closed_mapping(a: Path, b: Path, rounds: int) -> None:
+    """No close follows the write-back. A second mapping delays the release, which would commit it too."""
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    (a / "file").write_bytes(bytes(4096))
+    for turn in range(1, 1 + rounds):
+        fd = os.open(a / "file", os.O_RDWR)
+        kept = libc.mmap(None, 4096, mmap.PROT_READ, mmap.MAP_PRIVATE, fd, ctypes.c_long(0))
+        address = libc.mmap(None, 4096, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        os.close(fd)
+        ctypes.memset(address, turn % 256, 4096)
+        libc.munmap(ctypes.c_void_p(address), 4096)
+        assert (b / "file").read_bytes() == bytes([turn % 256]) * 4096, f"old content in turn {turn}"
+        libc.munmap(ctypes.c_void_p(kept), 4096)
+
+
 def reopened_lock(a, b, _rounds):
     """The release of a lock is still waiting for a write when the next open file takes the lock."""
     writer = os.open(a / "file", os.O_WRONLY | os.O_CREAT)

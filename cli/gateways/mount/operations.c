@@ -276,8 +276,9 @@ static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t
         flags |= SHOAL_FS_DROPS_CAPABILITY | (adapter->fuse.req_ctx(req)->uid != 0 ? SHOAL_FS_DROPS_SET_IDS : 0);
         request.bypassed = (struct page_range){inode, (uint64_t)offset, size};
     }
-    /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. */
-    if ((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) {
+    /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. It writes a
+     * mapping back at its end, which may follow the last close, and waits only for this reply. */
+    if (((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) || file->writepage) {
         flags |= SHOAL_FS_DURABLE;
     }
     request_start(adapter, &request,
