@@ -62,6 +62,8 @@ struct fs_call {
     struct fs_inode inode;
     struct fetch *fetch;
     struct fs_extent stored;
+
+    struct rows_reader extents; /* of a FS_DISCARD, which lie in `patches`; the present one is `stored` */
 };
 
 static inline enum query_kind fs_query_kind(const struct fs_request *request) {
@@ -79,6 +81,9 @@ void fs_blocks_begin(struct fs_call *call, struct space_bytes patches);
 /* Decodes the result of a FS_BLOCK_ROW. After a refusal, `ret_block` is unchanged. */
 int fs_decode_block_row(const uint8_t *result, size_t size, struct fs_response *ret_response,
                         struct fs_block *ret_block);
+
+/* discard.c */
+void fs_discard_begin(struct fs_call *call, struct space_bytes extents); /* at least one */
 
 /* space.c */
 uint64_t fs_space_bytes(struct fs *fs); /* that the nodes surely accept */

@@ -112,7 +112,8 @@ enum fs_op {
     FS_STORE, /* inode, offset: a block's index, FS_WHOLE; data: patches -> data: struct fs_extent with a chunk */
     /* lease: the holder; offset: the last token; FS_WAITS, FS_RETURNS
      * -> data: the recalled inodes; number: a token that acknowledges them; more: no term has begun, so repeat */
-    FS_POLL
+    FS_POLL,
+    FS_DISCARD /* data: struct fs_extent from FS_STORE. It frees the chunks that no block has. */
 };
 
 enum fs_flag {

@@ -1,6 +1,8 @@
 /* Situations in which a mount could lose or hide data without an error. */
+#include "cli/lib/core/call.h"
 #include "simnet/scenarios/mounted_internal.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/world/content.h"
 
 static const struct shoal_fs_call read_call = {.kind = SHOAL_FS_READ, .length = 1};
 
@@ -160,4 +162,77 @@ static void check_root(struct script *s, uint32_t protocol_cap) {
 void scenario_mount_unset_root(struct script *s) {
     check_root(s, PROTOCOL_OLDEST);
     check_root(s, 0);
+}
+
+static void write_blocks(struct mounted *m, uint64_t first, uint64_t count) {
+    uint8_t *bytes = fixture_alloc(m->d, FS_BLOCK);
+    for (uint64_t i = first; i < first + count; i++) {
+        content_fill(i + 1, 0, bytes, FS_BLOCK);
+        (void)call(m, (struct shoal_fs_call){
+                          .kind = SHOAL_FS_WRITE, .offset = i * FS_BLOCK, .data = bytes, .data_size = FS_BLOCK});
+    }
+}
+
+static size_t count_references(struct sim_fixture *d) {
+    fixture_run_for(d, 5 * FS_POLL_MS);
+    return fixture_rows(d, 1, DISK_META, TABLE_REFS);
+}
+
+static struct fs_response exchange(struct mounted *m, enum client_kind kind, struct fs_request request) {
+    const struct client_message message = {.kind = kind, .u.fs = {client_text_of(BUCKET), request}}, *reply = NULL;
+    const struct client_call_params params = {
+        .request = &message, .verb = "bucket", .body_bytes = kind == CLIENT_FS_CHANGE ? &request.data : NULL};
+    struct client_op *op = client_call(sim_driver_client(m->driver), NULL, &params);
+    (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
+    const bool has_reply = client_call_next(op, &reply, NULL) == 0;
+    script_require(m->d->script, has_reply, "a node responds");
+    return has_reply ? reply->u.fs_response : (struct fs_response){0};
+}
+
+/* A mount does that after a commit whose outcome it does not know. */
+static void discard_first_block(struct mounted *m, uint64_t inode) {
+    const struct fs_response row =
+        exchange(m, CLIENT_FS_QUERY, (struct fs_request){.op = FS_BLOCK_ROW, .inode = inode});
+    struct fs_block block = {0};
+    struct buf extents;
+    (void)schema_decode(&fs_block_schema, row.data.bytes, row.data.size, &block);
+    buf_init(&extents, FS_DATA_MAX);
+    schema_encode(&fs_extent_schema, &(const struct fs_extent){.chunk = block.chunk}, &extents);
+    (void)exchange(m, CLIENT_FS_CHANGE, (struct fs_request){.op = FS_DISCARD, .data = {extents.bytes, extents.size}});
+    buf_release(&extents);
+}
+
+/* A swarm of the previous version reports no space, so the mount buffers more than fits. */
+static void overfill_swarm(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
+               .nodes = NODES, .bits = 1, .near = true, .small_disks = NODES, .protocol_cap = PROTOCOL_OLDEST});
+    struct mounted m = mount_through(d, 1, true);
+    (void)create_file(&m);
+    const size_t references = count_references(d);
+    write_blocks(&m, 0, 30);
+    script_require(s, call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC}).error == ENOSPC, "the swarm is full");
+    script_expect(s, count_references(d) == references, "the chunks of a failed write keep a swarm full");
+    write_blocks(&m, 30, 4);
+    script_expect(s, call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC}).error == 0, "the space does not return");
+    fixture_end(d);
+}
+
+void scenario_mount_discard(struct script *s) {
+    const struct shoal_fs_call sync = {.kind = SHOAL_FS_FSYNC};
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    struct mounted m = mount_through(d, 1, false);
+    const uint64_t inode = create_file(&m);
+    write_blocks(&m, 0, 1);
+    script_require(s, call(&m, sync).error == 0, "a block is committed");
+    const size_t references = count_references(d);
+    write_blocks(&m, 1, 3);
+    set_bucket(&m, (struct bucket_settings){.changed_ms = 1, .bytes_max = FS_BLOCK});
+    script_require(s, call(&m, sync).error == EDQUOT, "a commit is refused");
+    script_expect(s, count_references(d) == references, "the chunks of a refused commit stay");
+    discard_first_block(&m, inode);
+    script_expect(s, count_references(d) == references, "a chunk is discarded although a block has it");
+    fixture_end(d);
+    overfill_swarm(s);
 }

@@ -685,6 +685,7 @@
     X(mount_space, "mount-space", "writes that may not fit into a quota")                                              \
     X(mount_open_pages, "mount-open-pages", "changes of a file that another mount keeps open")                         \
     X(mount_unset_root, "mount-unset-root", "the owner and the mode of a root that nobody has set")                    \
+    X(mount_discard, "mount-discard", "the chunks of writes that have failed")                                         \
     X(mount_unsure_lock, "mount-unsure-lock", "a lock whose grant does not reach the mount")                           \
     X(mount_slow_uplink, "mount-slow-uplink",                                                                          \
       "I7, a batch of writes whose first chunks expire before its last are stored")                                    \

@@ -91,5 +91,5 @@ while print_into "$work/a/fill$files" 12000000 2>"$work/error"; do
     files=$((files + 1))
 done
 grep -q 'No space left' "$work/error" || fail 'no ENOSPC'
-unmount a
 ok "a write reports a full swarm, after $files files"
+unmount a

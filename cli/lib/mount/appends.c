@@ -165,6 +165,7 @@ int appends_place(struct mount_file *file) {
         return EFBIG;
     }
     file->paged = 0; /* The caller has these bytes at their old place. */
+    batch_discard(file, batch);
     return move_batch(file, batch, file->inode.size);
 }
 

@@ -232,6 +232,23 @@ int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, 
 
 /* ---- failures ---- */
 
+/* The group keeps those that a commit with an unknown outcome has written. */
+void batch_discard(struct mount_file *file, const struct write_batch *batch) {
+    const struct dirty_block *block;
+    struct buf extents;
+    buf_init(&extents, FS_DATA_MAX);
+    TAILQ_FOREACH(block, &batch->blocks, link) {
+        if (block->stored.chunk.size > 0) {
+            schema_encode(&fs_extent_schema, &block->stored, &extents);
+        }
+    }
+    if (extents.size > 0 && !extents.error) {
+        mount_request_detached(file->mount,
+                               &(const struct fs_request){.op = FS_DISCARD, .data = fs_bytes_of(&extents)});
+    }
+    buf_release(&extents);
+}
+
 static void flush_failed(struct mount_file *file, int status, enum fs_refusal refusal) {
     struct shoal_fs_handle *handle;
     /* After a node failure the write could still be applied later. Only the end of its lease prevents that. */
@@ -265,6 +282,7 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
     file->ended = file->started;
     file->paged = file->fragment_until_ms = 0;
     append_lock_release(file);
+    batch_discard(file, file->flushing);
     batch_clear(file, file->flushing);
     batch_clear(file, file->dirty);
     blocks_drop(file);
@@ -315,8 +333,12 @@ static int store_result(struct mount_file *file, struct dirty_block *block, enum
     return 0;
 }
 
-/* Starts or ends the block's FS_STORE. Returns false after a failure. */
-static bool store_step(struct mount_file *file, struct dirty_block *block) {
+static bool has_failed(const struct write_batch *batch) {
+    return batch->failure.status != 0 || batch->failure.refusal != FS_OK;
+}
+
+/* Starts or ends the block's FS_STORE. */
+static void store_step(struct mount_file *file, struct dirty_block *block) {
     struct mount *mount = file->mount;
     if (!block->store) {
         const struct fs_request request = {.op = FS_STORE,
@@ -331,46 +353,47 @@ static bool store_step(struct mount_file *file, struct dirty_block *block) {
         }
     }
     if (block->store && block->store->status == CLIENT_PENDING) {
-        return true;
+        return;
     }
 
     enum fs_refusal refusal = FS_OK;
     const int rc = store_result(file, block, &refusal);
-    if (rc != 0 || refusal != FS_OK) {
-        flush_failed(file, rc, refusal);
-        return false;
+    if (!has_failed(file->flushing)) {
+        file->flushing->failure.status = rc;
+        file->flushing->failure.refusal = refusal;
     }
     store_free(file, block);
-    return true;
 }
 
-/* Returns true when every block of the batch can be committed, or the first one of a slow batch. */
+/* Returns true when every block of the batch can be committed, or the first one of a slow batch. A failure waits for
+ * the other stores, because only their responses name the chunks to discard. */
 static bool stores_step(struct mount_file *file) {
+    struct write_batch *batch = file->flushing;
     struct dirty_block *block;
     bool ready = true;
-    TAILQ_FOREACH(block, &file->flushing->blocks, link) {
-        if (!block->store) {
-            continue;
-        }
-        if (!store_step(file, block)) {
-            return false;
+    TAILQ_FOREACH(block, &batch->blocks, link) {
+        if (block->store) {
+            store_step(file, block);
         }
     }
 
-    TAILQ_FOREACH(block, &file->flushing->blocks, link) {
+    TAILQ_FOREACH(block, &batch->blocks, link) {
         if (is_ready(file, block)) {
             continue;
         }
         ready = false;
-        const bool may_start = !block->store && (file->stores == 0 || file->mount->now.stores < STORES_MAX);
-        if (!may_start) {
-            continue;
-        }
-        if (!store_step(file, block)) {
-            return false;
+        const bool has_place = file->stores == 0 || file->mount->now.stores < STORES_MAX;
+        if (!block->store && has_place && !has_failed(batch)) {
+            store_step(file, block);
         }
     }
-    return ready || (file->flushing->is_slow && is_ready(file, TAILQ_FIRST(&file->flushing->blocks)));
+    if (has_failed(batch)) {
+        if (file->stores == 0) {
+            flush_failed(file, batch->failure.status, batch->failure.refusal);
+        }
+        return false;
+    }
+    return ready || (batch->is_slow && is_ready(file, TAILQ_FIRST(&batch->blocks)));
 }
 
 /* ---- commits ---- */

@@ -117,6 +117,10 @@ struct write_batch {
     uint64_t lease;
     uint64_t due_ms; /* it is committed then, even if no call waits for it */
     bool is_slow;    /* its chunks have expired while they waited for the others */
+    struct {
+        int status;
+        enum fs_refusal refusal;
+    } failure; /* of a store, while others are still under way */
 
     /* A batch of appends has no other writes. Its bytes are contiguous, and go wherever the file ends. */
     bool appends;
@@ -481,6 +485,7 @@ bool has_space_or_flush(struct mount_file *file, const struct dirty_block *block
 int batch_add(struct mount_file *file, struct write_batch *batch, uint64_t offset, const uint8_t *bytes, size_t size);
 void file_written(struct mount_file *file, uint64_t end, int64_t now_ns); /* after a write has joined `dirty` */
 void dirty_block_free(struct mount_file *file, struct write_batch *batch, struct dirty_block *block);
+void batch_discard(struct mount_file *file, const struct write_batch *batch); /* frees its chunks on the nodes */
 uint64_t batch_start(const struct write_batch *batch); /* These two need a batch that is not empty. */
 uint64_t batch_end(const struct write_batch *batch);
 void flush_step(struct mount_file *file);
