@@ -481,6 +481,22 @@ def shared_memory(a: Path, b: Path, rounds: int) -> None:
         fcntl.lockf(rival, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
 
 
+def take_turn(mapped: mmap.mmap, turn: int) -> None:
+    eventually(lambda: mapped[:turn] == b"x" * turn, f"an old mapping in turn {turn}")
+    mapped[turn] = ord("x")
+    mapped.flush()
+
+
+def mappings_in_turn(a: Path, b: Path, rounds: int) -> None:
+    """Both mounts keep one page mapped, and change different bytes of it."""
+    (a / "file").write_bytes(bytes(4096))
+    with open(a / "file", "r+b") as first, open(b / "file", "r+b") as second:
+        mappings = [mmap.mmap(file.fileno(), 0) for file in (first, second)]
+        for turn in range(rounds):
+            take_turn(mappings[turn % 2], turn)
+    assert (a / "file").read_bytes() == (b"x" * rounds).ljust(4096, b"\0")
+
+
 def closed_mapping(a: Path, b: Path, rounds: int) -> None:
     """No close follows the write-back. A second mapping delays the release, which would commit it too."""
     libc = ctypes.CDLL(None)

@@ -37,6 +37,7 @@ mount_at c 3 home
 check concurrent_appends
 check append_handles
 check open_pages
+check mappings_in_turn
 check closed_mapping
 check shared_memory
 grep -q 'another machine has opened' "$work/b.log" || fail 'a refused database is not logged'
