@@ -29,6 +29,12 @@ struct page_range {
 
 /* The kernel sends the writes of such a handle whole, and bypasses its pages. The number of a handle has this bit. */
 #define HANDLE_IS_DIRECT UINT64_C(1)
+#define APPENDED_FILES 64
+
+struct direct_append {
+    uint64_t inode, end;
+    uint64_t page_fills; /* the adapter's count at that time */
+};
 
 struct timed_reply {
     void (*clear)(void *bytes); /* sets its timeout to zero */
@@ -55,7 +61,7 @@ struct kernel_request {
     struct fuse_file_info file;
     size_t size; /* of the reply, or of the write */
     uint64_t offset;
-    bool with_attributes, truncates;
+    bool with_attributes, truncates, appends;
     struct page_range bypassed; /* the pages that a direct write has made stale; may have no inode */
     pid_t pid;
     uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
@@ -78,9 +84,11 @@ struct fuse_adapter {
         struct shoal_op *op;
         uint64_t bytes, read_ms;
     } usable;
-    uint64_t size_blocks;          /* as statfs last reported it */
-    bool has_acls;                 /* the kernel enforces them */
-    struct log_writer *system_log; /* in the background */
+    uint64_t page_fills;                           /* counts the requests that may give the kernel a page */
+    struct direct_append appended[APPENDED_FILES]; /* the last one to a file, by its inode */
+    uint64_t size_blocks;                          /* as statfs last reported it */
+    bool has_acls;                                 /* the kernel enforces them */
+    struct log_writer *system_log;                 /* in the background */
     uint64_t logged_ms;
 };
 

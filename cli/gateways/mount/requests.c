@@ -196,10 +196,26 @@ void adapter_drop_pages(void *context, uint64_t inode) {
     }
 }
 
+/* The append before has dropped the last page of the file, so the next one need not unless it may have been read. */
+static void note_direct_append(struct kernel_request *request) {
+    struct fuse_adapter *adapter = request->adapter;
+    const struct page_range range = request->bypassed;
+    struct direct_append *last = &adapter->appended[range.inode % APPENDED_FILES];
+    if (last->inode == range.inode && last->end == range.offset && last->page_fills == adapter->page_fills) {
+        request->bypassed.inode = 0;
+    }
+    last->inode = range.inode;
+    last->end = range.offset + range.size;
+    last->page_fills = adapter->page_fills;
+}
+
 static void call_ended(struct kernel_request *request, int rc, const struct shoal_fs_result *result) {
     struct fuse_adapter *adapter = request->adapter;
     request->has_ended = true;
     TAILQ_REMOVE(&adapter->running, request, link);
+    if (rc == 0 && result->error == 0 && request->appends && request->bypassed.inode != 0) {
+        note_direct_append(request);
+    }
     if (rc == 0 && result->is_changed) {
         drop_pages(adapter, (struct page_range){.inode = result->stat.inode});
     } else if (rc == 0 && request->bypassed.inode != 0) {
@@ -322,6 +338,9 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     request->pid = pid;
     request->started_ms = shoal_now_ms();
     request->started_ns = started_ns;
+    request->appends = call->flags & SHOAL_FS_APPEND;
+    adapter->page_fills +=
+        call->kind == SHOAL_FS_READ || (call->kind == SHOAL_FS_WRITE && request->bypassed.inode == 0);
     request->truncates = call->parts & SHOAL_FS_SIZE;
     TAILQ_INSERT_TAIL(&adapter->running, request, link);
     if (ends_at_once(request)) {
