@@ -90,7 +90,8 @@ void scenario_mount_appends(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
     struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
-    open_file(&b, create_file(&a));
+    const uint64_t inode = create_file(&a);
+    open_file(&b, inode);
     (void)append_text(&a, "a0;", SHOAL_FS_DURABLE);
     script_require(s, ends_with(&a, "a0;") && ends_with(&b, "a0;"), "both mounts have the block");
     (void)append_text(&a, "a1;", 0);
@@ -112,6 +113,13 @@ void scenario_mount_appends(struct script *s) {
                   "a write at an offset moves with the appends");
     check_fragments(&a, &b);
     read_during_commit(&a, &b);
+
+    (void)append_text(&a, "across;", 0);
+    (void)call(&b, (struct shoal_fs_call){
+                       .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_SIZE, .to.size = FS_BLOCK - 3});
+    (void)call(&a, sync_call);
+    script_expect(s, size_of(&b) == FS_BLOCK + 4 && ends_with(&b, "across;"),
+                  "the end of a block tears a moved append");
     fixture_end(d);
     check_unfinished_upgrade(s);
 }

@@ -64,7 +64,10 @@ static void serve(struct fuzzed *f, const struct fs_request *q) {
         query(f, &(const struct query){.kind = QUERY_FS, .name = f->name, .u.fs = *q});
     } else if (fs_is_change(q)) {
         apply(f, &(const struct command){.kind = COMMAND_FS,
-                                         .u.fs = {.name = f->name, .request = *q, .has_records = q->now_ns % 2 == 0}});
+                                         .u.fs = {.name = f->name,
+                                                  .request = *q,
+                                                  .has_records = q->now_ns % 2 == 0,
+                                                  .has_mount_rules = q->now_ns % 3 != 1}});
     } else {
         query(f, &(const struct query){.kind = QUERY_FS_DUE, .from_start = true, .u.due.now_ms = q->offset});
     }

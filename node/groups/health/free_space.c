@@ -5,7 +5,7 @@
 #include "node/groups/internal.h"
 
 #define RESERVED_PARTS 4 /* One of them covers the space that a distant node keeps from chunks. */
-#define TOLERANT_NODES 3  /* So many can do without one. */
+#define TOLERANT_NODES 3 /* So many can do without one. */
 
 /* Returns false if the node is unreachable. */
 static bool find_space(const struct groups *g, const struct member *member, bool may_be_distant, uint64_t *ret_bytes) {
