@@ -50,8 +50,6 @@ struct background {
 /* Only the holder of `mutex` uses the rest. A pass in the background releases it while it reads and copies. */
 struct two_way {
     struct two_way_params params;
-    struct tree source; /* the directory, with the kind of store.c */
-    struct tree_kind_ops source_kind;
     char host[HOST_NAME_MAX + 1];
     int watcher_lock;
     bool has_patterns; /* among its options */
@@ -96,6 +94,7 @@ struct two_way_pass {
     struct ignore_rules *rules; /* They own the filter of those options. */
     struct transfer up, down;
     struct reuse_index reusable;
+    struct tree_storing *storing; /* during store_put */
     struct merge merge;
     uint64_t generation;
     uint64_t confirmed_stamp; /* of the record that the sync had before the listings */
@@ -141,10 +140,12 @@ void ignore_drop(struct ignore_rules *rules);
 void ignore_release(struct ignore_state *state);
 
 /* confirm.c */
-int confirm_load(struct two_way_pass *pass);                               /* into `confirmed` */
-void confirm_begin(struct two_way_pass *pass);                             /* after the listings */
-int confirm_share(struct two_way_pass *pass, struct confirmations *given); /* returns a status of libshoal */
-void confirm_drop_returned(struct two_way_pass *pass);                     /* before the next confirm_load */
+int confirm_load(struct two_way_pass *pass);   /* into `confirmed` */
+void confirm_begin(struct two_way_pass *pass); /* after the listings */
+/* If the folder does not take the keys, the base keeps them for confirm_retry, which follows the deletions. */
+bool confirm_share_or_owe(struct two_way_pass *pass, struct confirmations *given);
+void confirm_retry(struct two_way_pass *pass);
+void confirm_drop_returned(struct two_way_pass *pass); /* before the next confirm_load */
 
 /* evidence.c. `connections` is shoal_connections from before the listing or the puts. */
 int evidence_check(struct two_way_pass *pass, uint64_t connections);
@@ -212,8 +213,7 @@ bool local_rename_new(int from_directory, const char *from, int to_directory, co
 int fetch_files(struct two_way_pass *pass); /* fetch.c */
 
 /* store.c */
-void store_init_source(struct two_way *sync);
-int store_put(struct two_way_pass *pass, bool directories);
+int store_put(struct two_way_pass *pass); /* the directories first */
 int store_remove(struct two_way_pass *pass);
 /* A small file of the folder that the sync itself reads. Any member may have written it. */
 struct stored_record {
@@ -228,7 +228,7 @@ struct stored_record {
 int store_read_record(struct two_way_pass *pass, struct stored_record *record);
 /* Returns SHOAL_ERR_DENIED if the login may only read this file or space. The node would log each refused record as a
  * warning. */
-int store_check_rights(struct shoal *shoal, const char *name);
+int store_check_rights(struct shoal *shoal, const char *name, uint64_t *ret_login);
 /* Replaces the version that was read. Returns a status of libshoal. */
 int store_replace_record(struct two_way_pass *pass, const struct stored_record *record, const struct buf *content);
 

@@ -42,6 +42,8 @@ static void read_bucket(struct receipt *r) {
         r->has_retention = true;
         r->is_automatic = bucket->is_automatic;
         r->undo_ms = bucket->undo_ms;
+        /* Only automatic retention skips a version, and only in favour of an older one. */
+        r->skips_no_version = !bucket->is_automatic || bucket->old_versions == 0;
     }
     r->is_missing_bucket = rc == SHOAL_ERR_NOT_FOUND && strcmp(r->bucket, "default") != 0;
     shoal_op_free(r->bucket_lookup);
@@ -78,6 +80,20 @@ static void compare_with_buckets(struct receipt *r, struct shoal *shoal) {
     shoal_op_free(op);
 }
 
+/* Only the node knows by its own clock whether a version has lived long enough to be kept. */
+static void find_brief_version(struct receipt *r, struct shoal *shoal) {
+    const struct shoal_file *file;
+    struct shoal_op *op =
+        shoal_op_set_timeout(shoal_stat(shoal, r->replaced_names[0], &r->brief_version), STAT_WAIT_MS);
+    const int rc = shoal_file_info(op, &file);
+    if (rc == 0) {
+        r->brief_fate = RECEIPT_BRIEF_KEPT;
+    } else if (rc == SHOAL_ERR_NOT_FOUND) {
+        r->brief_fate = RECEIPT_BRIEF_SKIPPED;
+    }
+    shoal_op_free(op);
+}
+
 /* A late response still has the settings, but it may include this command's files. */
 void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
     if (r->bucket_lookup) {
@@ -89,6 +105,10 @@ void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
     if (!r->is_new_bucket && r->is_missing_bucket && r->files > 0 && r->replaced == 0 && shoal) {
         r->is_new_bucket = true;
         compare_with_buckets(r, shoal);
+    }
+    const bool is_in_doubt = r->has_brief_version && !r->skips_no_version && r->brief_fate == RECEIPT_BRIEF_UNKNOWN;
+    if (r->is_shown && is_in_doubt && r->replaced == 1 && shoal) {
+        find_brief_version(r, shoal);
     }
 }
 
