@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 MIB = 1 << 20
+OPEN_DATABASE = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('select * from t')"
 
 
 def fails(code, function, *args):
@@ -359,6 +360,159 @@ def appends(a, b, rounds):
     assert (a / "log").read_bytes() == (b / "log").read_bytes() == b"".join(lines) * 2
 
 
+def record_of(writer: int, number: int, size: int) -> bytes:
+    return f"{writer} {number} {size} ".encode().ljust(size, b"abcde"[writer : writer + 1]) + b"\n"
+
+
+def append_records(path: Path, writer: int, counts, stop) -> None:
+    """The third and the fourth writer use the kernel's pages. All continue until the slowest has enough records."""
+    flags = (os.O_WRONLY | os.O_APPEND, os.O_RDWR | os.O_APPEND, os.O_WRONLY)[(0, 0, 1, 2, 0)[writer]]
+    sizes = ([30], [300_000], [30, 3000, 9000], [100, 5000], [30, 70_000])[writer]
+    rng, log = random.Random(writer), os.open(path, flags)
+    fcntl.fcntl(log, fcntl.F_SETFL, os.O_APPEND)
+    while not stop.is_set():
+        record = record_of(writer, counts[writer], rng.choice(sizes))
+        assert os.write(log, record) == len(record)
+        counts[writer] += 1
+        if writer < 2 or rng.randrange(3) == 0:
+            os.fsync(log)
+        elif rng.randrange(3) == 0:
+            os.close(os.dup(log))
+    os.close(log)
+
+
+def concurrent_appends(a: Path, b: Path, rounds: int) -> None:
+    (a / "log").touch()
+    counts, stop = multiprocessing.Array("i", 5, lock=False), multiprocessing.Event()
+    tops = (a, b, a, b, Path(os.environ.get("THIRD_MOUNT", a.parent), a.name))
+    writers = [
+        multiprocessing.Process(target=append_records, args=(top / "log", writer, counts, stop))
+        for writer, top in enumerate(tops)
+    ]
+    for writer in writers:
+        writer.start()
+    deadline = time.monotonic() + 120
+    while min(counts) < rounds and time.monotonic() < deadline:
+        time.sleep(0.05)
+    stop.set()
+    for writer in writers:
+        writer.join()
+        assert writer.exitcode == 0
+    assert min(counts) >= rounds, f"a writer starves: {list(counts)}"
+    content, found = (a / "log").read_bytes(), [0] * len(writers)
+    for line in content.splitlines(keepends=True):
+        index, _, size = map(int, line.split()[:3])
+        assert line == record_of(index, found[index], size), f"record {found[index]} of writer {index}: {line[:40]!r}"
+        found[index] += 1
+    assert found == list(counts) and (b / "log").read_bytes() == content
+    print(f"the writers have appended {found} records")
+
+
+def append_handles(a: Path, b: Path, _rounds: int) -> None:
+    """The handles that append keep the other abilities of a file."""
+    with open(a / "log", "ab", buffering=0) as direct, open(a / "log", "a+b", buffering=0) as paged:
+        for turn in range(1, 20):
+            (direct, direct, paged)[turn % 3].write(b"line\n")
+            assert os.pread(paged.fileno(), 200, 0) == b"line\n" * turn
+        with mmap.mmap(paged.fileno(), 0) as mapped:
+            mapped[:4] = b"LINE"
+    assert (b / "log").read_bytes() == b"LINE\n" + b"line\n" * 18
+    if os.geteuid() != 0:
+        return
+    log = os.open(a / "log", os.O_WRONLY | os.O_APPEND)
+    for uid, mode in ((0, 0o6777), (1234, 0o777)):
+        os.chmod(a / "log", 0o6777)
+        os.setxattr(a / "log", "security.capability", bytes([0, 0, 0, 2, 1]).ljust(20, b"\0"))
+        subprocess.run(["echo"], stdout=log, user=uid, check=True)
+        assert (b / "log").stat().st_mode & 0o7777 == mode and not os.listxattr(b / "log")
+
+
+def eventually(condition, what: str) -> None:
+    deadline = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < deadline, what
+        time.sleep(0.01)
+
+
+def open_pages(a: Path, b: Path, rounds: int) -> None:
+    """B keeps the file open and mapped. It reads only a half first, and calls nothing that would refresh the file."""
+    size = 8 * MIB
+    (a / "file").write_bytes(bytes(size))
+    with open(b / "file", "rb", buffering=0) as file, mmap.mmap(file.fileno(), 4096, prot=mmap.PROT_READ) as mapped:
+        for turn in range(1, 2 + rounds // 5):
+            assert os.pread(file.fileno(), 4096, 0) == mapped[:] == bytes([turn - 1]) * 4096
+            content = bytes([turn]) * size
+            with open(a / "file", "r+b") as writer:
+                writer.write(content)
+            eventually(lambda new=content: os.pread(file.fileno(), size, 0) == new, f"old pages in turn {turn}")
+
+
+def insert_wal_rows(top, number, barrier, count):
+    """Returns the rows that SQLite has reported as committed."""
+    committed: list[tuple[int, int]] = []
+    barrier.wait(60)
+    while len(committed) < count:
+        with contextlib.closing(sqlite3.connect(top / "db", timeout=120, isolation_level=None)) as database:
+            try:
+                database.execute("pragma synchronous = normal")
+                for _ in range(5):
+                    database.execute("insert into t values (?, ?)", (number, len(committed)))
+                    committed.append((number, len(committed)))
+            except sqlite3.OperationalError as error:
+                assert "lock" in str(error), error
+    return committed
+
+
+def shared_memory(a: Path, b: Path, rounds: int) -> None:
+    with contextlib.closing(sqlite3.connect(a / "db", isolation_level=None)) as database:
+        database.execute("pragma journal_mode = wal")
+        database.execute("create table t (writer, row)")
+        neighbour = subprocess.run([sys.executable, "-c", OPEN_DATABASE, a / "db"], check=False)
+        assert neighbour.returncode == 0, "two processes of one machine cannot share a database"
+    first, second = on_both(insert_wal_rows, a, b, rounds)
+    with contextlib.closing(sqlite3.connect(b / "db")) as database:
+        assert sorted(database.execute("select * from t")) == first + second
+
+    with open(a / "lock.mdb", "w+") as holder, open(b / "lock.mdb", "r+") as rival:  # These are the locks of LMDB.
+        fcntl.lockf(holder, fcntl.LOCK_SH, 1)
+        fails(errno.EAGAIN, fcntl.lockf, rival, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
+        fails(errno.EBUSY, fcntl.lockf, rival, fcntl.LOCK_SH, 1)
+        holder.close()
+        fcntl.lockf(rival, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
+
+
+def take_turn(mapped: mmap.mmap, turn: int) -> None:
+    eventually(lambda: mapped[:turn] == b"x" * turn, f"an old mapping in turn {turn}")
+    mapped[turn] = ord("x")
+    mapped.flush()
+
+
+def mappings_in_turn(a: Path, b: Path, rounds: int) -> None:
+    """Both mounts keep one page mapped, and change different bytes of it."""
+    (a / "file").write_bytes(bytes(4096))
+    with open(a / "file", "r+b") as first, open(b / "file", "r+b") as second:
+        mappings = [mmap.mmap(file.fileno(), 0) for file in (first, second)]
+        for turn in range(rounds):
+            take_turn(mappings[turn % 2], turn)
+    assert (a / "file").read_bytes() == (b"x" * rounds).ljust(4096, b"\0")
+
+
+def closed_mapping(a: Path, b: Path, rounds: int) -> None:
+    """No close follows the write-back. A second mapping delays the release, which would commit it too."""
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    (a / "file").write_bytes(bytes(4096))
+    for turn in range(1, 1 + rounds):
+        fd = os.open(a / "file", os.O_RDWR)
+        kept = libc.mmap(None, 4096, mmap.PROT_READ, mmap.MAP_PRIVATE, fd, ctypes.c_long(0))
+        address = libc.mmap(None, 4096, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        os.close(fd)
+        ctypes.memset(address, turn % 256, 4096)
+        libc.munmap(ctypes.c_void_p(address), 4096)
+        assert (b / "file").read_bytes() == bytes([turn % 256]) * 4096, f"old content in turn {turn}"
+        libc.munmap(ctypes.c_void_p(kept), 4096)
+
+
 def reopened_lock(a, b, _rounds):
     """The release of a lock is still waiting for a write when the next open file takes the lock."""
     writer = os.open(a / "file", os.O_WRONLY | os.O_CREAT)
@@ -399,21 +553,27 @@ def upgrades(a, b, _rounds):
     on_both(upgrade, a, b)
 
 
+def write_all(fd: int, content: bytes) -> None:
+    while content:
+        content = content[os.write(fd, content) :]
+
+
 def over_quota(a, _b, _rounds):
     """A's bucket has a quota of 3 MB."""
     (a / "document").write_text("good")
     draft = os.open(a / "draft", os.O_WRONLY | os.O_CREAT)
-    os.write(draft, os.urandom(4 * MIB))
+    fails(errno.EDQUOT, write_all, draft, os.urandom(4 * MIB))
     for _ in range(2):
         fails(errno.EDQUOT, os.rename, a / "draft", a / "document")
     fails(errno.EDQUOT, os.close, os.dup(draft))
     fails(errno.EDQUOT, os.fsync, draft)
     assert (a / "document").read_text() == "good"
+    os.ftruncate(draft, 0)
 
     # A shell ignores the result of close.
     closed = os.open(a / "closed", os.O_WRONLY | os.O_CREAT)
     (a / "filler").write_bytes(os.urandom(2_900_000))
-    os.pwrite(closed, b"new", MIB // 2)
+    fails(errno.EDQUOT, os.pwrite, closed, b"new", MIB // 2)
     fails(errno.EDQUOT, os.close, closed)
     fails(errno.EDQUOT, os.rename, a / "closed", a / "document")
     assert (a / "document").read_text() == "good"

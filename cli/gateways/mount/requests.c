@@ -18,6 +18,7 @@
 #define LOG_EVERY_MS 1000
 #define SLOW_MS 1000
 #define SLOW_CLOSE_MS 10000
+#define DROP_WAIT_MS 50
 
 static void send_to_syslog(const char *line, size_t size) {
     syslog(LOG_DAEMON | LOG_ERR, "%.*s", (int)size - 1, line);
@@ -136,7 +137,8 @@ static bool is_delayed(const struct fuse_adapter *adapter, uint64_t inode) {
 }
 
 /* An open or a lock promises current content, so it also waits for the invalidations that earlier calls have started.
- * A larger size must wait too, or readers would see the zeros that pad the old last page. */
+ * A larger size must wait too, and so must a direct write, or readers would see the zeros that pad the old last page.
+ */
 static bool awaits_invalidator(const struct kernel_request *request, const struct shoal_fs_result *result) {
     if (request->after <= request->adapter->invalidator.done) {
         return false;
@@ -145,7 +147,7 @@ static bool awaits_invalidator(const struct kernel_request *request, const struc
     if ((has_size && !request->truncates) || request->kind == SHOAL_FS_CREATE) {
         return result->error == 0 && (result->is_changed || is_delayed(request->adapter, result->stat.inode));
     }
-    return request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK;
+    return request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK || request->bypassed.inode != 0;
 }
 
 /* A truncation cannot wait for the invalidator, because it blocks the writeback of pages. */
@@ -169,14 +171,55 @@ static void raise_size(const struct kernel_request *request) {
     }
 }
 
+static void drop_pages(struct fuse_adapter *adapter, struct page_range range) {
+    if (!invalidator_add(&adapter->invalidator, range)) {
+        adapter_log(adapter, "the kernel does not drop its cache fast enough, so reads may return old content");
+    }
+}
+
+static bool may_hold_pages(const struct fuse_adapter *adapter) {
+    const struct kernel_request *request = TAILQ_FIRST(&adapter->running);
+    while (request && request->kind != SHOAL_FS_READ && request->kind != SHOAL_FS_WRITE) {
+        request = TAILQ_NEXT(request, link);
+    }
+    return request != NULL;
+}
+
+/* The library acknowledges the recall next, and the other machine's close then returns. So this waits for the drop,
+ * but only briefly: a page may be locked by a request that this thread has yet to serve. */
+void adapter_drop_pages(void *context, uint64_t inode) {
+    struct fuse_adapter *adapter = context;
+    const bool is_idle = adapter->invalidator.done == adapter->invalidator.sent;
+    drop_pages(adapter, (struct page_range){.inode = inode});
+    if (is_idle && !may_hold_pages(adapter)) {
+        invalidator_wait(&adapter->invalidator, DROP_WAIT_MS);
+    }
+}
+
+/* The append before has dropped the last page of the file, so the next one need not unless it may have been read. */
+static void note_direct_append(struct kernel_request *request) {
+    struct fuse_adapter *adapter = request->adapter;
+    const struct page_range range = request->bypassed;
+    struct direct_append *last = &adapter->appended[range.inode % APPENDED_FILES];
+    if (last->inode == range.inode && last->end == range.offset && last->page_fills == adapter->page_fills) {
+        request->bypassed.inode = 0;
+    }
+    last->inode = range.inode;
+    last->end = range.offset + range.size;
+    last->page_fills = adapter->page_fills;
+}
+
 static void call_ended(struct kernel_request *request, int rc, const struct shoal_fs_result *result) {
     struct fuse_adapter *adapter = request->adapter;
     request->has_ended = true;
     TAILQ_REMOVE(&adapter->running, request, link);
+    if (rc == 0 && result->error == 0 && request->appends && request->bypassed.inode != 0) {
+        note_direct_append(request);
+    }
     if (rc == 0 && result->is_changed) {
-        if (!invalidator_add(&adapter->invalidator, result->stat.inode)) {
-            adapter_log(adapter, "the kernel does not drop its cache fast enough, so reads may return old content");
-        }
+        drop_pages(adapter, (struct page_range){.inode = result->stat.inode});
+    } else if (rc == 0 && request->bypassed.inode != 0) {
+        drop_pages(adapter, request->bypassed);
     }
 
     if (rc == 0 && result->is_acl_changed && adapter->has_acls) {
@@ -189,7 +232,7 @@ static void call_ended(struct kernel_request *request, int rc, const struct shoa
     }
     if (rc == 0 && awaits_invalidator(request, result)) {
         request->inode = result->stat.inode;
-        request->file_size = result->is_changed ? result->stat.size : 0;
+        request->file_size = result->is_changed && request->kind != SHOAL_FS_WRITE ? result->stat.size : 0;
         TAILQ_INSERT_TAIL(&adapter->delayed, request, link);
     } else {
         request_end(request);
@@ -251,8 +294,11 @@ static bool ends_at_once(const struct kernel_request *request) {
 
 /* Whether such a request shows that its thread has ended its last lookup. Reads and writes may have been queued
  * earlier, and a security module reads attributes in the middle of a lookup. */
-static bool follows_last_reply(enum shoal_fs_kind kind) {
-    return kind != SHOAL_FS_READ && kind != SHOAL_FS_WRITE && kind != SHOAL_FS_GETXATTR;
+static bool follows_last_reply(const struct shoal_fs_call *call) {
+    if (call->kind == SHOAL_FS_WRITE) {
+        return call->flags & SHOAL_FS_FRAGMENT;
+    }
+    return call->kind != SHOAL_FS_READ && call->kind != SHOAL_FS_GETXATTR;
 }
 
 void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call) {
@@ -266,7 +312,7 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     call->size = sizeof(*call);
-    call->thread = follows_last_reply(call->kind) ? (uint32_t)pid : 0;
+    call->thread = follows_last_reply(call) ? (uint32_t)pid : 0;
     call->inode = adapter_inode(adapter, call->inode);
     call->to_inode = adapter_inode(adapter, call->to_inode);
     if (!call->now_ns) {
@@ -292,6 +338,9 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     request->pid = pid;
     request->started_ms = shoal_now_ms();
     request->started_ns = started_ns;
+    request->appends = call->flags & SHOAL_FS_APPEND;
+    adapter->page_fills +=
+        call->kind == SHOAL_FS_READ || (call->kind == SHOAL_FS_WRITE && request->bypassed.inode == 0);
     request->truncates = call->parts & SHOAL_FS_SIZE;
     TAILQ_INSERT_TAIL(&adapter->running, request, link);
     if (ends_at_once(request)) {

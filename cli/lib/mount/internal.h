@@ -15,6 +15,9 @@
 #define MOUNT_BATCHES_AHEAD 32
 #define MOUNT_LAST_LOOKUPS 64
 #define MOUNT_MESSAGE_SIZE 256
+#define MOUNT_DETACHED 64
+#define MOUNT_PAGE_CHECKS 16
+#define MOUNT_APPEND_MAX (16 * FS_BLOCK)
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
 struct mount_slot {
@@ -29,6 +32,7 @@ struct mount_slot {
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */
     uint64_t refused_ms;        /* since when the locks of readers refuse a lock, or 0 */
     uint64_t refused_byte;      /* of the first such lock */
+    bool is_shared_memory;      /* by the name under which it was last seen */
     bool was_open;              /* this inode, or another that has had the slot */
     bool had_acl;               /* the caller has read one, also of another inode that has had the slot */
 
@@ -111,8 +115,20 @@ struct write_batch {
     struct fs_set set;
     int64_t now_ns;
     uint64_t lease;
-    uint64_t since_ms;
-    bool is_slow; /* its chunks have expired while they waited for the others */
+    uint64_t due_ms; /* it is committed then, even if no call waits for it */
+    bool is_slow;    /* its chunks have expired while they waited for the others */
+    struct {
+        int status;
+        enum fs_refusal refusal;
+    } failure; /* of a store, while others are still under way */
+
+    /* A batch of appends has no other writes. Its bytes are contiguous, and go wherever the file ends. */
+    bool appends;
+    bool has_expired;      /* its chunks have expired once */
+    bool is_placed;        /* it begins at the end that the last response has shown */
+    bool is_split;         /* a part of it is committed, so the rest cannot move */
+    uint32_t moves, waits; /* the refusals because the end has moved, and because of another's append lock */
+    uint64_t resume_ms;
 };
 
 /* A block or a part of it as the group has it, or the request for it. */
@@ -163,6 +179,14 @@ struct mount_file {
     uint64_t paged;        /* as in its slot */
     uint64_t shown_size;   /* as the caller knows it */
 
+    struct {
+        bool are_read; /* a handle could read them */
+        bool exist;    /* the caller may have some */
+        bool is_checking;
+        uint64_t content;               /* none is older */
+        uint64_t checked_ms, leased_ms; /* the last check, and the last that has named a holder */
+    } pages;                            /* see open_pages.c */
+
     struct write_batch batches[2];
     struct write_batch *dirty, *flushing;
     uint64_t started, ended, wanted; /* count the batches */
@@ -170,6 +194,12 @@ struct mount_file {
     struct client_op *commit;
     uint64_t commit_holder;
     uint32_t committing; /* the first blocks of `flushing` that it contains */
+
+    struct append_lock *append_lock; /* of `flushing`; may be NULL */
+    bool has_rival;                  /* another client has changed the content while the file was open */
+    uint64_t fragment_until_ms;      /* `dirty` ends with a fragment, and waits for its rest until then */
+    uint32_t fragment_thread;
+    uint32_t plain_xattr_bytes; /* with this `xattr_bytes`, the file had no capability */
 
     LIST_HEAD(, cached_block) cached;
     uint64_t read_end; /* the index after the last block that was read */
@@ -181,6 +211,8 @@ struct mount_file {
     uint64_t locked_content;      /* a reader's lease is known to have outlasted this `content` */
     uint32_t series, last_series; /* the locks taken since it had none, and in the period before */
     struct wide_lock *wide;       /* NULL until its first use */
+    bool is_shared_memory;
+    uint64_t owed; /* the batch that must end before the shared memory beside it is unlocked */
 };
 
 struct shoal_fs_handle {
@@ -198,6 +230,12 @@ struct shoal_fs_handle {
     uint64_t names_tick; /* of the cached names that have all its pages so far, or 0 */
     bool has_page, has_more;
     struct buf passed, passed_names; /* the entries before the page */
+};
+
+/* A FS_GETATTR for an open file without a lease. */
+struct page_check {
+    struct client_op *request; /* NULL: it is unused */
+    uint64_t inode, holder, tick;
 };
 
 struct mount_stats {
@@ -220,17 +258,24 @@ struct mount {
     TAILQ_HEAD(, cached_names) names;
     struct ahead_batch ahead[MOUNT_BATCHES_AHEAD];
     uint64_t batches_ahead;
-    uint64_t page_losses; /* how often the caller was found to have dropped its pages */
+    struct page_check page_checks[MOUNT_PAGE_CHECKS];
+    struct client_op *detached[MOUNT_DETACHED]; /* requests whose responses do not matter */
+    uint64_t page_losses;                       /* how often the caller was found to have dropped its pages */
     struct mount_stats now;
     struct flat_inodes *flat;         /* NULL unless the bucket is flat */
     struct mount_slot *slots;         /* MOUNT_SLOTS, by inode number */
+    bool shows_own_root;              /* the root was last described with the options' mode and owner */
     bool has_dropped_writes;          /* ever */
     uint64_t space_due_ms;            /* a full swarm has freed the files that this mount removed by this time */
     uint64_t unnamed_until_ms;        /* the caller may cache no name of a file until then */
     char message[MOUNT_MESSAGE_SIZE]; /* of the last request that has failed */
 
     struct incomplete_file *incomplete; /* MOUNT_SLOTS, by inode number */
-    bool expects_refusal;               /* the last commit has failed for a quota or for missing rights */
+    bool expects_refusal;               /* the last commit has failed for lack of space or of rights */
+    struct {
+        uint64_t bytes;    /* that still fit, in the quota and on the nodes */
+        uint64_t until_ms; /* it is unknown from then on */
+    } space;
 
     struct {
         uint64_t id;       /* 0: none */
@@ -280,13 +325,15 @@ struct mount_call {
     bool waits; /* for mount_wake */
     bool is_interrupted;
     bool blocks_grants;
-    bool is_sequential; /* a read */
-    bool has_sent_wide; /* it has caused a request for the wide lock */
-    bool preempts;      /* a lock that readers have refused for too long */
-    bool commits;       /* a write that waits for its commit */
-    int dropped_error;  /* of writes to its file that were dropped while it ran */
-    uint64_t batch;     /* that it waits for; 0: none yet */
-    uint64_t done;      /* bytes, or a count of its own */
+    bool is_sequential;  /* a read */
+    bool blocks_appends; /* a read that has waited for their commit */
+    bool has_sent_wide;  /* it has caused a request for the wide lock */
+    bool has_flushed_siblings;
+    bool preempts;     /* a lock that readers have refused for too long */
+    bool commits;      /* a write that waits for its commit */
+    int dropped_error; /* of writes to its file that were dropped while it ran */
+    uint64_t batch;    /* that it waits for; 0: none yet */
+    uint64_t done;     /* bytes, or a count of its own */
     uint64_t resume_ms;
     uint64_t preceding_inode; /* that its thread has just found under another name */
 
@@ -327,6 +374,8 @@ static inline struct mount_file *file_find(const struct mount *mount, uint64_t n
 struct client_op *mount_request(struct mount *mount, struct client_op *parent, const struct fs_request *request);
 /* The same, with the numbers of the open or the locked files as its data. Also NULL if there are none. */
 struct client_op *mount_request_on_files(struct mount *mount, struct fs_request request, bool only_locked);
+/* Sends a request that only ends something early, and ignores its outcome. It is omitted if too many are under way. */
+void mount_request_detached(struct mount *mount, const struct fs_request *request);
 /* For a request that has ended, or is NULL: takes its response, or else returns its status and keeps its message. */
 int mount_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response);
 /* The same, without the message. */
@@ -410,6 +459,8 @@ const struct fs_inode *call_cached_inode(const struct mount_call *call);
 struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, unsigned own);
 /* The same for an inode that the call's request has read or created, which may have granted a lease. */
 struct fs_inode call_learn(struct mount_call *call, const struct fs_inode *inode);
+/* The same, without a call. The request has named this holder, or 0, and was sent at this tick. */
+struct fs_inode mount_learn_leased(struct mount *mount, const struct fs_inode *inode, uint64_t holder, uint64_t tick);
 void root_forget(struct mount *mount); /* because its counters restart if the bucket is created again */
 /* Finds the block or part that has all these bytes of the file. */
 struct cached_block *block_find(const struct mount_file *file, uint64_t offset, uint32_t size);
@@ -426,11 +477,53 @@ void blocks_drop(struct mount_file *file);
 int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns);
 /* Returns true when the writes that were buffered at its first call have been committed, or have failed. */
 bool call_sync(struct mount_call *call, struct mount_file *file);
+uint64_t want_flush(struct mount_file *file); /* returns the number of the batch that has the last write */
+/* Returns whether another write can be buffered. If not, it requests the flushes that will free the space. `block` is
+ * the one that the write changes, or NULL for a new one. */
+bool has_space_or_flush(struct mount_file *file, const struct dirty_block *block);
+/* Adds bytes to a batch whatever its size. Returns 0, or ENOMEM after it has added a prefix. */
+int batch_add(struct mount_file *file, struct write_batch *batch, uint64_t offset, const uint8_t *bytes, size_t size);
+void file_written(struct mount_file *file, uint64_t end, int64_t now_ns); /* after a write has joined `dirty` */
+void dirty_block_free(struct mount_file *file, struct write_batch *batch, struct dirty_block *block);
+void batch_discard(struct mount_file *file, const struct write_batch *batch); /* frees its chunks on the nodes */
+uint64_t batch_start(const struct write_batch *batch); /* These two need a batch that is not empty. */
+uint64_t batch_end(const struct write_batch *batch);
 void flush_step(struct mount_file *file);
 void batch_clear(struct mount_file *file, struct write_batch *batch);
 /* The inode with the buffered writes, except for `stored`, which costs more to compute. */
 struct fs_inode file_inode(const struct mount_file *file);
 uint64_t file_stored(const struct mount_file *file);
+
+/* ---- appends.c ---- */
+
+int call_append(
+    struct mount_call *call); /* buffers its data; returns 0, a value of errno, or EAGAIN until mount_wake */
+bool call_await_appends(struct mount_call *call); /* for a read; returns false until mount_wake */
+bool file_awaits_fragment(const struct mount_file *file);
+void call_end_fragment(const struct mount_call *call,
+                       struct mount_file *file); /* if the call shows that none follows */
+/* These three are for a `flushing` batch of appends. The first returns false while it waits. */
+bool appends_may_proceed(struct mount_file *file);
+int appends_place(struct mount_file *file);                                        /* returns a value of errno */
+bool appends_refused(struct mount_file *file, const struct fs_response *response); /* returns whether to try again */
+
+/* ---- append_lock.c ---- */
+
+void append_lock_want(struct mount_file *file);
+bool append_lock_is_awaited(const struct mount_file *file);
+uint64_t append_lock_lease(const struct mount_file *file); /* 0 without one */
+void append_lock_release(struct mount_file *file);
+
+/* ---- free_space.c ---- */
+
+void space_learn(struct mount *mount, uint8_t op, const struct fs_response *response); /* from any response */
+bool space_is_sure(const struct mount_file *file);                                     /* for its buffered writes */
+
+/* ---- open_pages.c ---- */
+
+void open_pages_add(struct mount_file *file);  /* at each call that may give the caller pages */
+void open_pages_drop(struct mount_file *file); /* accepts NULL */
+uint64_t open_pages_step(struct mount *mount); /* returns the time of its next work */
 
 /* ---- read_ahead.c ---- */
 
@@ -454,6 +547,7 @@ struct mount_slot *cache_walk_next(const struct mount *mount, struct cache_walk 
 
 void xattr_names_keep(struct mount *mount, const struct fs_inode *inode, struct space_bytes names);
 void xattr_names_drop(struct mount *mount, struct mount_slot *slot);
+bool call_drop_capability(struct mount_call *call); /* of its file; returns false while it waits, or has failed */
 mount_step read_xattr_step, change_xattr_step;
 
 /* ---- small_files.c ---- */
@@ -485,6 +579,7 @@ int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns
 /* Changes attributes after the buffered writes, and describes the inode. Returns false while it waits, or has failed.
  */
 bool call_set(struct mount_call *call, const struct fs_set *set);
+bool call_keep_root(struct mount_call *call); /* stores the mode and the owner that its inode only shows; as call_set */
 mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 
 /* ---- the other calls ---- */
@@ -517,6 +612,14 @@ void owner_unlocked(struct mount_file *file, const struct fs_lock *range);
 bool call_confirm_locks(struct mount_call *call);
 /* Whether a call has a FS_LOCK for this file. Without a file: whether any call has sent one. */
 bool mount_is_locking(const struct mount *mount, const struct mount_file *file);
+
+/* ---- shared_memory.c ---- */
+
+void shared_memory_named(struct mount *mount, uint64_t number, const char *name);
+bool shared_memory_is_foreign(const struct mount_call *call); /* whether the lock in its response is another mount's */
+void shared_memory_refuse(struct mount_call *call);
+void shared_memory_taken(const struct mount_file *file); /* before its first lock is recorded */
+bool shared_memory_may_leave(struct mount_call *call);   /* before an owner's last unlock; false until mount_wake */
 
 /* ---- wide_locks.c ---- */
 

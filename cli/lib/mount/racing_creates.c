@@ -51,6 +51,8 @@ static void find_winner(struct mount_call *call) {
     } else if (call->response->refusal != FS_OK || !surely_may_open(&call->in.to, &call->response->inode)) {
         call_finish(call, EEXIST);
     } else {
+        (void)mount_learn(call->mount, &call->response->inode, 0);
+        shared_memory_named(call->mount, call->response->inode.number, call->in.name);
         call->in.inode = call->response->inode.number;
         call_recall_grants(call);
         continue_at(call, TRUNCATING);
@@ -64,7 +66,7 @@ void create_step(struct mount_call *call) {
         find_winner(call);
     } else if (!(call->in.flags & SHOAL_FS_TRUNCATES) || call_set(call, &(const struct fs_set){.parts = FS_SET_SIZE})) {
         call->in.kind = SHOAL_FS_OPEN;
-        call->in.flags = SHOAL_FS_WRITES;
+        call->in.flags = SHOAL_FS_WRITES | (call->in.flags & SHOAL_FS_WRITE_ONLY);
         continue_at(call, 0);
     }
 }
