@@ -353,7 +353,7 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
 endif()
 
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
-  foreach(model incarnations references witness coding coding_absence read_leases held_responses rescue_quorum rescue_roll_call rescue_references rivals histories)
+  foreach(model incarnations references witness coding coding_absence read_leases kernel_names held_responses rescue_quorum rescue_roll_call rescue_references rivals histories)
     add_test(NAME model_${model} COMMAND sh ${tests}/models/check.sh ${model})
     set_tests_properties(model_${model} PROPERTIES LABELS slow TIMEOUT 600)
   endforeach()

@@ -100,6 +100,26 @@ def names(a: Path, b: Path) -> None:
         assert not (a / "removed/file").exists()
 
 
+def directories(a: Path, b: Path) -> None:
+    """No path leads through a directory after its move or removal, while another thread keeps using that path."""
+    for turn in range(10):
+        near, far = a / str(turn), b / str(turn)
+        (near / "moved/inner").mkdir(parents=True)
+        with kept_cached(near / "moved/inner"):
+            os.rename(far / "moved", far / "backup")
+            assert not (near / "moved").exists() and not (near / "moved/inner").exists()
+
+        with kept_cached(near / "backup/inner"):
+            os.rmdir(far / "backup/inner")
+            assert not (near / "backup/inner").exists()
+
+        with kept_cached(near / "backup"):
+            os.rename(far / "backup", b / f"outside-{turn}")
+            os.mkdir(far / "backup")
+            (near / "backup/file").touch()
+        assert os.listdir(far / "backup") == ["file"] and not os.listdir(b / f"outside-{turn}")
+
+
 def attributes(a: Path, b: Path) -> None:
     make_file(a, "lengthened")
     with kept_cached(a / "lengthened/file"):
