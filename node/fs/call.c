@@ -22,8 +22,13 @@ void fs_call_end(struct fs_call *call, int status, const struct fs_response *res
     CHECK(call->slot != FS_SLOT_HELD);
     CHECK(status != 0 || response);
     files_stored(call->fs->files, call->given.size);
-    if (call->params.done) {
-        call->params.done(call->params.ctx, status, status ? NULL : response);
+    if (call->params.done && status != 0) {
+        call->params.done(call->params.ctx, status, NULL);
+    } else if (call->params.done) {
+        struct fs_response reporting = *response;
+        uint8_t report[FS_SPACE_REPORT_SIZE];
+        fs_space_report(call->fs, call->request.op, report, &reporting);
+        call->params.done(call->params.ctx, 0, &reporting);
     }
     fs_call_free(call);
 }

@@ -115,7 +115,10 @@ static void respond(struct fs_holder *holder, struct peers_call *call, bool rene
         holder->delivered_ms = clock_now_ms(holder->fs->params.clock);
     }
     const struct space_bytes recalls = {(const uint8_t *)holder->recalls, holder->count * sizeof(holder->recalls[0])};
-    fs_reply(call, &(const struct fs_response){.more = !renews, .number = holder->token, .data = recalls});
+    fs_reply(call, &(const struct fs_response){.more = !renews,
+                                               .number = holder->token,
+                                               .name = {holder->space_report, FS_SPACE_REPORT_SIZE},
+                                               .data = recalls});
 }
 
 void holder_end_poll(struct fs_holder *holder) {

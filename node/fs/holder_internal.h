@@ -16,6 +16,7 @@ struct fs_holder {
     uint64_t barred_until_ms;            /* it gets no term until then, because it has delayed other clients */
     struct peers_call *poll;             /* it waits for a recall */
     struct lease_word *leases;
+    uint8_t space_report[FS_SPACE_REPORT_SIZE]; /* as of its last poll */
 
     /* The recalls that the mount has not acknowledged. The first `delivered` of them were sent with `token`. */
     uint8_t recalls[FS_RECALLS_MAX][sizeof(uint64_t)];

@@ -86,7 +86,9 @@ int fs_decode_block_row(const uint8_t *result, size_t size, struct fs_response *
 void fs_discard_begin(struct fs_call *call, struct space_bytes extents); /* at least one */
 
 /* space.c */
-uint64_t fs_space_bytes(struct fs *fs); /* that the nodes surely accept */
+/* Limits a leader's report to the space that the nodes surely accept, or adds one. `response` may point to `storage`.
+ */
+void fs_space_report(struct fs *fs, uint8_t op, uint8_t storage[FS_SPACE_REPORT_SIZE], struct fs_response *response);
 void fs_space_take(struct fs *fs, uint64_t bytes);
 
 /* stripes.c */

@@ -198,8 +198,10 @@ static void lease_response(struct led_trees *led, const struct query *query, con
 
 static bool is_registered(const struct groups_response *response) {
     struct lease_name left[LEASES_MAX];
+    const struct space_bytes leases = {response->body.bytes + FS_SPACE_REPORT_SIZE,
+                                       response->body.size - FS_SPACE_REPORT_SIZE};
     uint32_t count = 0;
-    return leases_decode(response->body, left, &count) == 0 && count == 1;
+    return leases_decode(leases, left, &count) == 0 && count == 1;
 }
 
 static bool has_space_for_holder(const struct led_trees *led, uint64_t tree) {
@@ -222,6 +224,7 @@ static void describe_holder(struct fs_holder *holder, const struct query *query,
 }
 
 static void serve_poll(struct led_trees *led, const struct query *query, const struct groups_response *response) {
+    CHECK(response->body.size >= FS_SPACE_REPORT_SIZE);
     struct fs_holder *holder = find_holder(led, query->u.fs.holder);
     if (!led->knows_holders) {
         peers_reply(response->call, ERR_BUSY, NULL, 0);
@@ -249,6 +252,7 @@ static void serve_poll(struct led_trees *led, const struct query *query, const s
         fs_reply(response->call, &(const struct fs_response){.refusal = FS_LEASE_ENDED});
         return;
     }
+    memcpy(holder->space_report, response->body.bytes, FS_SPACE_REPORT_SIZE);
     holder_poll(holder, response->call, &query->u.fs, led->applied);
 }
 

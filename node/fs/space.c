@@ -22,8 +22,34 @@ void fs_space_take(struct fs *fs, uint64_t bytes) {
     fs->space.stored_bytes[0] += bytes;
 }
 
-uint64_t fs_space_bytes(struct fs *fs) {
+static uint64_t limit_report(struct fs *fs, uint64_t report) {
     review_space(fs);
     const uint64_t bytes = saturating_sub(fs->space.bytes, fs->space.stored_bytes[0] + fs->space.stored_bytes[1]);
-    return MIN(bytes, SHOWN_BYTES_MAX);
+    const uint64_t shown = MIN(bytes, SHOWN_BYTES_MAX);
+    return MIN(report, 1 + shown);
+}
+
+/* Returns 0 if the response does not show the quota. */
+static uint64_t quota_report(uint8_t op, const struct fs_response *response) {
+    struct fs_usage usage;
+    if (op == FS_POLL && response->name.size == FS_SPACE_REPORT_SIZE) {
+        return get_u64(response->name.bytes);
+    }
+    if (op != FS_USAGE || schema_decode(&fs_usage_schema, response->data.bytes, response->data.size, &usage) != 0) {
+        return 0;
+    }
+    const uint64_t left = usage.bytes_max == 0 ? UINT64_MAX : saturating_sub(usage.bytes_max, usage.bytes);
+    return 1 + MIN(left, SHOWN_BYTES_MAX);
+}
+
+void fs_space_report(struct fs *fs, uint8_t op, uint8_t storage[FS_SPACE_REPORT_SIZE], struct fs_response *response) {
+    if (fs_reports_space(op)) {
+        response->number = limit_report(fs, response->number);
+        return;
+    }
+    const uint64_t report = quota_report(op, response);
+    if (report != 0) {
+        put_u64(storage, limit_report(fs, report));
+        response->name = (struct space_bytes){storage, FS_SPACE_REPORT_SIZE};
+    }
 }

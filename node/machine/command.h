@@ -519,7 +519,7 @@ enum query_kind {
     QUERY_FS_DUE,          /* Like QUERY_EXPIRED, for all trees of the arc. `over` means that FS_REAP has work. */
     QUERY_CONTENTS,        /* Like QUERY_ENTRIES of files, with small contents. */
     QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder or a scope. */
-    QUERY_FS_POLL,         /* Like QUERY_RENEW; node/fs turns the response into that of FS_POLL. */
+    QUERY_FS_POLL,         /* Like QUERY_RENEW, after a report of space; node/fs responds to the FS_POLL. */
     QUERY_CHANGED,         /* Like QUERY_ERA; node/groups turns the response into a changed_page. */
     /* The next three have the response of QUERY_SPACE, with a summary. */
     QUERY_SPACE_PAGE,   /* Like QUERY_SPACE, with `options`. */

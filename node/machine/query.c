@@ -519,6 +519,11 @@ static int response_of_fs(const struct query_context *context) {
     return fs_query(context->txn, context->query, context->inodes, context->out);
 }
 
+static int response_of_poll(const struct query_context *context) {
+    fs_put_space_report(context->txn, context->query, context->out);
+    return leases_left(context);
+}
+
 static int fill_fs_due(const struct query_context *context, struct page *page) {
     return fs_fill_due(context->txn, context->arc, context->query, page);
 }
@@ -803,7 +808,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_FS_LEASED] = {BY_LEASE, FOR_TREE, FIELDS(fs_leased_fields), fs_valid, name_belongs,
                          .response = response_of_fs},
     [QUERY_FS_POLL] = {BY_QUORUM, NO_WAIT, LATER_FIELDS(fs_poll_fields, 1), renew_valid, renew_belongs,
-                       .response = leases_left},
+                       .response = response_of_poll},
     [QUERY_FS_DUE] = {BY_LEASE, NO_WAIT, LATER_FIELDS(fs_due_fields, 1), NULL, expired_belong,
                       PAGE(fill_fs_due, BUCKETS_PAGE_MAX)},
     [QUERY_VERSION_TIMES] = {BY_LEASE, NO_WAIT, FIELDS(old_versions_fields), partition_valid, partition_belongs,

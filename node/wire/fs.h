@@ -144,6 +144,9 @@ static inline bool fs_reports_space(uint8_t op) {
     return op == FS_LOOKUP || op == FS_CREATE || op == FS_SETATTR || op == FS_WRITE;
 }
 
+/* The responses to FS_POLL and FS_USAGE have the same report as their `name`, which is empty from an older node. */
+#define FS_SPACE_REPORT_SIZE sizeof(uint64_t)
+
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
 #define FS_REFUSALS(X)                                                                                 \
     X(INVALID, EINVAL)                                                                                 \

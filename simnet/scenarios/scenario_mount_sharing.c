@@ -128,10 +128,44 @@ void scenario_mount_space(struct script *s) {
     script_require(s, write_byte(&m) == 0, "a commit succeeds again");
     script_expect(s, call_cached(&m, writing(0, 1)) == 0, "a write waits although it surely fits into the quota");
 
+    (void)call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE}); /* Its polls would renew the report. */
     struct mounted filler = open_named(b, "filler");
     script_require(s, call(&filler, writing(0, QUOTA * 89 / 100)).error == 0, "another mount fills the quota");
     fixture_run_for(d, 2 * FS_POLL_MS);
     script_expect(s, call(&m, writing(1, QUOTA / 20)).error == EDQUOT, "a mount relies on an old report of space");
+    fixture_end(d);
+}
+
+static void set_quota(struct mounted *m, uint64_t changed_ms, uint64_t bytes) {
+    set_bucket(m, (struct bucket_settings){.changed_ms = changed_ms, .bytes_max = bytes});
+}
+
+void scenario_mount_space_after_pause(struct script *s) {
+    enum { QUOTA = 256 * FS_BLOCK, SMALL_QUOTA = 100000, BRIEF_MS = 10000, LONG_MS = 200000 };
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true);
+    struct mounted m = open_named(a, "log");
+    fixture_run_for(d, LONG_MS);
+    script_expect(s, call_cached(&m, writing(0, 1)) == 0, "a write to an open file waits after the polls have ended");
+
+    set_quota(&a, 1, QUOTA);
+    script_require(s, write_byte(&m) == 0, "a file is written");
+    fixture_run_for(d, BRIEF_MS);
+    script_expect(s, call_cached(&m, writing(0, 1)) == 0, "a write waits although the mount polls");
+
+    /* The quota falls after the leader has read the report for a poll. */
+    for (uint64_t round = 1; round <= 3; round++) {
+        set_quota(&a, 2 * round, QUOTA);
+        fixture_run_for(d, 2 * FS_POLL_MS + round * FS_POLL_MS / 3);
+        set_quota(&a, 2 * round + 1, SMALL_QUOTA);
+        script_require(s, write_byte(&m) == 0, "a file is written");
+        fixture_run_for(d, FS_POLL_MS - 100);
+        script_expect(s, call(&m, writing(0, SMALL_QUOTA + 1)).error == EDQUOT, "an older report replaces a newer one");
+        (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC});
+        script_require(s, write_byte(&m) == 0, "a commit succeeds again");
+    }
     fixture_end(d);
 }
 

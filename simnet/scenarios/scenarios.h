@@ -694,6 +694,7 @@
     X(client_appenders, "client-appenders", "I5, records of mounts that append to one file, crash and pause")          \
     X(mount_shared_memory, "mount-shared-memory", "two mounts lock the shared memory of a database")                   \
     X(mount_space, "mount-space", "writes that may not fit into a quota")                                              \
+    X(mount_space_after_pause, "mount-space-after-pause", "periodic requests renew the report of free space")          \
     X(mount_open_pages, "mount-open-pages", "changes of a file that another mount keeps open")                         \
     X(mount_unset_root, "mount-unset-root", "the owner and the mode of a root that nobody has set")                    \
     X(mount_discard, "mount-discard", "the chunks of writes that have failed")                                         \

@@ -1,6 +1,6 @@
 /* Many programs check the result of a write, but not that of a close. So a write returns before its commit only if it
- * will surely fit. The responses to lookups and changes report the free space, and the mount sends no request for it.
- */
+ * will surely fit. The responses to lookups, changes and the mount's periodic requests report the free space, so it
+ * sends no request for that. */
 #include "cli/lib/mount/internal.h"
 #include "crypto/minmax.h"
 
@@ -9,18 +9,32 @@
 #define VALID_LEAST_MS 1000
 #define VALID_MOST_MS 60000
 
+static void take_report(struct mount *mount, uint64_t bytes, uint64_t at_ms) {
+    const uint64_t valid_ms = MAX(bytes / OTHERS_BYTES_PER_MS, VALID_LEAST_MS);
+    mount->space.bytes = bytes;
+    mount->space.learned_ms = at_ms;
+    mount->space.until_ms = at_ms + MIN(valid_ms, VALID_MOST_MS);
+}
+
 /* A swarm reports nothing until its upgrade is finalized. Writes are then buffered unless the last commit has failed.
  */
 void space_learn(struct mount *mount, uint8_t op, const struct fs_response *response) {
     if (op == FS_CLONE) {
+        mount->space.learned_ms = mount_now_ms(mount);
         mount->space.until_ms = 0;
     }
     if (!fs_reports_space(op) || response->refusal != FS_OK) {
         return;
     }
-    mount->space.bytes = response->number == 0 ? UINT64_MAX : response->number - 1;
-    const uint64_t valid_ms = MAX(mount->space.bytes / OTHERS_BYTES_PER_MS, VALID_LEAST_MS);
-    mount->space.until_ms = mount_now_ms(mount) + MIN(valid_ms, VALID_MOST_MS);
+    take_report(mount, response->number == 0 ? UINT64_MAX : response->number - 1, mount_now_ms(mount));
+}
+
+/* The leader reads a poll's report before the poll waits, so it may lack a later commit of this mount. */
+void space_learn_periodic(struct mount *mount, const struct fs_response *response, uint64_t sent_ms) {
+    const uint64_t report = response->name.size == FS_SPACE_REPORT_SIZE ? get_u64(response->name.bytes) : 0;
+    if (report != 0 && sent_ms > mount->space.learned_ms) {
+        take_report(mount, report - 1, sent_ms);
+    }
 }
 
 /* The quota counts a block up to its last byte, and all bytes of a removed file that grows. */

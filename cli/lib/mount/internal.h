@@ -273,8 +273,8 @@ struct mount {
     struct incomplete_file *incomplete; /* MOUNT_SLOTS, by inode number */
     bool expects_refusal;               /* the last commit has failed for lack of space or of rights */
     struct {
-        uint64_t bytes;    /* that still fit, in the quota and on the nodes */
-        uint64_t until_ms; /* it is unknown from then on */
+        uint64_t bytes;                /* that still fit, in the quota and on the nodes */
+        uint64_t learned_ms, until_ms; /* it is unknown from the second on */
     } space;
 
     struct {
@@ -309,7 +309,7 @@ struct mount {
     struct {
         struct client_op *request;
         bool is_change, has_orphans;
-        uint64_t due_ms, listed_ms, orphanings;
+        uint64_t due_ms, sent_ms, listed_ms, orphanings;
     } keep;
 };
 
@@ -517,7 +517,8 @@ void append_lock_release(struct mount_file *file);
 /* ---- free_space.c ---- */
 
 void space_learn(struct mount *mount, uint8_t op, const struct fs_response *response); /* from any response */
-bool space_is_sure(const struct mount_file *file);                                     /* for its buffered writes */
+void space_learn_periodic(struct mount *mount, const struct fs_response *response, uint64_t sent_ms);
+bool space_is_sure(const struct mount_file *file); /* for its buffered writes */
 
 /* ---- open_pages.c ---- */
 

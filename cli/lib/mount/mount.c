@@ -38,6 +38,7 @@ static void keep_responded(struct mount *mount) {
     } else if (rc == 0 && schema_decode(&fs_usage_schema, response->data.bytes, response->data.size, &usage) == 0) {
         mount->keep.has_orphans |= usage.orphanings != mount->keep.orphanings;
         mount->keep.orphanings = usage.orphanings;
+        space_learn_periodic(mount, response, mount->keep.sent_ms);
     }
 
     client_op_free(mount->keep.request);
@@ -63,6 +64,7 @@ static uint64_t keep_step(struct mount *mount) {
 
     if (mount->keep.due_ms != 0 && now >= mount->keep.due_ms) {
         mount->keep.is_change = false;
+        mount->keep.sent_ms = now;
         mount->keep.request = mount_request(mount, &mount->op, &(const struct fs_request){.op = FS_USAGE});
     }
     if (mount->keep.due_ms <= now) {

@@ -126,6 +126,7 @@ static void poll_responded(struct mount *mount) {
         mount->leases.due_ms = mount->leases.polled_ms + REFUSED_MS;
         return;
     }
+    space_learn_periodic(mount, response, mount->leases.polled_ms);
     for (size_t at = 0; at + sizeof(uint64_t) <= response->data.size; at += sizeof(uint64_t)) {
         const uint64_t number = get_u64(response->data.bytes + at);
         lease_recalled(mount, number & FS_PATH_LEASE ? FS_ALL_INODES : number);

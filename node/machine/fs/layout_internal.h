@@ -17,8 +17,9 @@ int fs_holds_reference(struct txn *txn, const struct name *name, const struct ve
 /* Validates a row from a peer. ERR_PROTOCOL. */
 int fs_row_check(struct slice key, struct slice value);
 
-/* QUERY_FS and QUERY_FS_DUE */
+/* QUERY_FS, QUERY_FS_POLL and QUERY_FS_DUE */
 int fs_query(struct txn *txn, const struct query *query, struct buf *inodes, struct buf *out);
+void fs_put_space_report(struct txn *txn, const struct query *query, struct buf *out);
 int fs_fill_due(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page);
 
 #endif

@@ -185,6 +185,18 @@ int fs_query(struct txn *txn, const struct query *query, struct buf *inodes, str
     return rc;
 }
 
+/* A poll does not depend on the tree's rows, so an unreadable one only leaves the space unknown. */
+void fs_put_space_report(struct txn *txn, const struct query *query, struct buf *out) {
+    struct fs_tree tree;
+    uint8_t report[FS_SPACE_REPORT_SIZE];
+    if (fs_tree_init(&tree, txn, &query->name, &query->u.fs) == 0 && bucket_get(&tree) == 0) {
+        report_space(&tree);
+    }
+    put_u64(report, tree.response.number);
+    buf_append(out, report, sizeof(report));
+    fs_tree_release(&tree);
+}
+
 /* Adds the bucket of a key, and moves *at behind its rows. Only the partition with the tree can have work. */
 static int add_due(struct txn *txn, const struct query *query, struct slice key, struct row_key *at,
                    struct page *page) {
