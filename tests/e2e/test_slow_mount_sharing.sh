@@ -48,6 +48,7 @@ unmount c
 
 mode_of() { stat -c %a "$1"; }
 shoal 1 bucket create private layout=fs || fail 'no private bucket'
+shoal 1 snapshot create private empty || fail 'no snapshot'
 shoal 1 bucket create flat || fail 'no ordinary bucket'
 chmod 700 "$work/a"
 chmod 750 "$work/b"
@@ -65,6 +66,9 @@ mkdir "$work/a/directory"
 [ "$(mode_of "$work/a") $(mode_of "$work/b")" = '700 750' ] || fail 'a restore or a new name sets the root'
 chmod 1777 "$work/a"
 [ "$(mode_of "$work/b")" = 1777 ] || fail 'the root does not keep its mode'
+shoal 1 snapshot rollback private empty || fail 'no rollback'
+mkdir "$work/a/again"
+[ "$(mode_of "$work/a") $(mode_of "$work/b")" = '700 750' ] || fail 'a rollback to an empty bucket opens the root'
 unmount a
 unmount b
 ok 'a root shows the mode of its mount point until it is set'

@@ -268,6 +268,7 @@ static int walk(struct fs_tree *tree) {
     const struct fs_request past = {.snapshot = tree->head.rollback_epoch};
     struct rollback r = {.tree = tree, .snapshot = {.txn = tree->txn, .base = tree->base, .request = &past}};
     CHECK(fs_is_rolling_back(tree));
+    r.snapshot.has_mount_rules = tree->has_mount_rules; /* A root that the snapshot lacks stays unset. */
     fs_history_restart(tree);
     TRY(fs_cursor_delete(tree, FS_TAG_SHARING)); /* It must see the rows of this step too. */
     TRY(ignore_not_found(fs_cursor_get(tree, FS_TAG_ROLLBACK, &r.at)));
