@@ -140,6 +140,9 @@ enum shoal_fs_flag {
     SHOAL_FS_DROPS_CAPABILITY = 32768, /* a write first removes the attribute security.capability */
     SHOAL_FS_DROPS_SET_IDS = 65536,    /* it first clears the set-user-ID and set-group-ID bits, as write(2) does */
     SHOAL_FS_WRITE_ONLY = 131072,      /* the new handle does not read, and so needs no `drop_pages` */
+    /* A write of a mapping. It is durable once a handle that could map the file is closed, as no close need follow. */
+    SHOAL_FS_MAPPED = 262144,
+    SHOAL_FS_STARTS_COMMIT = 524288, /* a write is committed at once, but does not wait for that */
 };
 
 enum shoal_fs_part {

@@ -513,6 +513,31 @@ def closed_mapping(a: Path, b: Path, rounds: int) -> None:
         libc.munmap(ctypes.c_void_p(kept), 4096)
 
 
+def commits(node: str) -> int:
+    command = os.environ["SHOAL"], "-d", node, "metrics"
+    lines = subprocess.check_output(command, text=True).splitlines()
+    return sum(int(line.split()[1]) for line in lines if line.startswith('shoal_operations_total{operation="fs_change"'))
+
+
+def dirty_mapping(a: Path, b: Path, _rounds: int) -> None:
+    """Neither an msync nor the drop after another machine's change commits a mapping page by page."""
+    pages, node = 2048, os.environ["FIRST_NODE"]
+    before = commits(node)  # Its child process would close the file.
+    fd = os.open(a / "file", os.O_RDWR | os.O_CREAT)
+    os.ftruncate(fd, 2 * pages * 4096)
+    with mmap.mmap(fd, 0) as mapped:
+        mapped[:: 2 * 4096] = b"1" * pages
+        mapped.flush()
+        assert commits(node) - before < pages / 32, "an msync commits a few pages at a time"
+
+        os.close(fd)
+        before = commits(node)
+        mapped[:: 2 * 4096] = b"2" * pages
+        (b / "file").chmod(0o640)
+        eventually(lambda: (b / "file").read_bytes()[:: 2 * 4096] == b"2" * pages, "a dropped page is not committed")
+        assert commits(node) - before < pages / 2, "a drop commits each page"
+
+
 def reopened_lock(a, b, _rounds):
     """The release of a lock is still waiting for a write when the next open file takes the lock."""
     writer = os.open(a / "file", os.O_WRONLY | os.O_CREAT)

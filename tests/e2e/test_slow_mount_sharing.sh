@@ -24,7 +24,8 @@ unmount() { # NAME
 }
 
 check() { # NAME
-    THIRD_MOUNT="$work/c" python3 "$e2e/mount_checks.py" "$1" "$work/a" "$work/b" "${ROUNDS:-30}" || fail "$1"
+    SHOAL=$SHOAL FIRST_NODE="$work/1" THIRD_MOUNT="$work/c" \
+        python3 "$e2e/mount_checks.py" "$1" "$work/a" "$work/b" "${ROUNDS:-30}" || fail "$1"
     ok "$1"
 }
 
@@ -39,6 +40,7 @@ check append_handles
 check open_pages
 check mappings_in_turn
 check closed_mapping
+check dirty_mapping
 check shared_memory
 grep -q 'another machine has opened' "$work/b.log" || fail 'a refused database is not logged'
 

@@ -11,6 +11,8 @@
 #include "cli/gateways/mount/session.h"
 #include "cli/lib/shoal_fs.h"
 
+#define LAST_DROPS 1024
+
 /* Drops the kernel's pages of inodes, in order. That waits for reads and writes of those pages, so the thread that
  * serves them must not do it. */
 struct invalidator {
@@ -20,6 +22,9 @@ struct invalidator {
     int ranges[2];       /* a pipe to the thread */
     int done_fd;         /* an eventfd that counts the ranges that it has handled */
     uint64_t sent, done; /* only the main thread uses these */
+    struct last_drop {
+        uint64_t inode, sent;
+    } last_drops[LAST_DROPS]; /* by inode number */
 };
 
 struct page_range {
@@ -105,6 +110,9 @@ static inline bool adapter_has_leases(const struct fuse_adapter *adapter) {
 bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session);
 /* Returns false if too many are waiting. */
 bool invalidator_add(struct invalidator *v, struct page_range range);
+/* Whether a drop of the inode has yet to end. If another inode hides that, the first is false and the second true. */
+bool invalidator_is_dropping(const struct invalidator *v, uint64_t inode);
+bool invalidator_may_be_dropping(const struct invalidator *v, uint64_t inode);
 void invalidator_collect(struct invalidator *v);                    /* call when done_fd is readable */
 void invalidator_wait(const struct invalidator *v, int timeout_ms); /* until done_fd is readable */
 void invalidator_stop(struct invalidator *v);                       /* after the kernel has ended the session */

@@ -45,8 +45,17 @@ bool invalidator_add(struct invalidator *v, struct page_range range) {
     const bool added = write(v->ranges[1], &range, sizeof(range)) == sizeof(range);
     if (added) {
         v->sent++;
+        v->last_drops[range.inode % LAST_DROPS] = (struct last_drop){range.inode, v->sent};
     }
     return added;
+}
+
+bool invalidator_may_be_dropping(const struct invalidator *v, uint64_t inode) {
+    return v->last_drops[inode % LAST_DROPS].sent > v->done;
+}
+
+bool invalidator_is_dropping(const struct invalidator *v, uint64_t inode) {
+    return v->last_drops[inode % LAST_DROPS].inode == inode && invalidator_may_be_dropping(v, inode);
 }
 
 void invalidator_collect(struct invalidator *v) {

@@ -276,10 +276,13 @@ static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t
         flags |= SHOAL_FS_DROPS_CAPABILITY | (adapter->fuse.req_ctx(req)->uid != 0 ? SHOAL_FS_DROPS_SET_IDS : 0);
         request.bypassed = (struct page_range){inode, (uint64_t)offset, size};
     }
-    /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. It writes a
-     * mapping back at its end, which may follow the last close, and waits only for this reply. */
-    if (((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) || file->writepage) {
+    /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. */
+    if ((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) {
         flags |= SHOAL_FS_DURABLE;
+    }
+    /* A drop writes dirty pages back one at a time, so a commit for each would block the invalidator for minutes. */
+    if (file->writepage) {
+        flags |= invalidator_is_dropping(&adapter->invalidator, inode) ? SHOAL_FS_STARTS_COMMIT : SHOAL_FS_MAPPED;
     }
     request_start(adapter, &request,
                   &(struct shoal_fs_call){.kind = SHOAL_FS_WRITE,

@@ -147,7 +147,12 @@ static bool awaits_invalidator(const struct kernel_request *request, const struc
     if ((has_size && !request->truncates) || request->kind == SHOAL_FS_CREATE) {
         return result->error == 0 && (result->is_changed || is_delayed(request->adapter, result->stat.inode));
     }
-    return request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK || request->bypassed.inode != 0;
+    if (request->kind == SHOAL_FS_OPEN) {
+        const uint64_t inode = result->stat.inode;
+        return invalidator_may_be_dropping(&request->adapter->invalidator, inode) ||
+               is_delayed(request->adapter, inode);
+    }
+    return request->kind == SHOAL_FS_LOCK || request->bypassed.inode != 0;
 }
 
 /* A truncation cannot wait for the invalidator, because it blocks the writeback of pages. */

@@ -124,14 +124,14 @@ static void serve(struct fuse_adapter *adapter, int signal_fd) {
         }
 
         const int ready = poll(fds, COUNT_OF(fds), timeout_ms);
+        if (fds[INVALIDATOR].revents) { /* It comes first, because a write depends on the drops under way. */
+            requests_invalidated(adapter);
+        }
         if (fds[KERNEL].revents) {
             runs = read_requests(adapter, &buffer);
         }
         if (runs && fds[SIGNALS].revents) {
             runs = !interrupt_stops_server(signal_fd);
-        }
-        if (fds[INVALIDATOR].revents) {
-            requests_invalidated(adapter);
         }
         if (ready <= 0 || timeout_ms == 0 || fds[SWARM].revents) {
             (void)shoal_run(shoal, 0);

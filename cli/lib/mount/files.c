@@ -337,7 +337,8 @@ int call_open(struct mount_call *call, const struct fs_inode *inode) {
     LIST_INSERT_HEAD(&file->handles, handle, link);
     const struct mount_slot *slot = slot_find(mount, inode->number);
     file->is_shared_memory |= slot && slot->is_shared_memory;
-    file->pages.are_read |= !(call->in.flags & SHOAL_FS_WRITE_ONLY);
+    handle->reads = !(call->in.flags & SHOAL_FS_WRITE_ONLY);
+    file->pages.are_read |= handle->reads;
     open_pages_add(file);
 
     /* The file may have been removed after this response was sent, and before the last list was made. */

@@ -219,7 +219,8 @@ struct shoal_fs_handle {
     LIST_ENTRY(shoal_fs_handle) link; /* of its file, or of the mount's directories */
     struct mount_file *file;          /* NULL for a directory */
     uint32_t calls;
-    bool writes;
+    bool reads, writes;
+    bool was_closed; /* by any of its descriptors */
     bool has_lost_locks;
     int error, status; /* of a write, until an fsync reports it */
 

@@ -488,6 +488,7 @@ void lock_step(struct mount_call *call) {
 void close_step(struct mount_call *call) {
     enum { UNLOCKING, SYNCING };
     const struct shoal_fs_lock all = {.owner = call->in.lock.owner, .last = UINT64_MAX};
+    call->in.handle->was_closed = true;
     if (call->stage == UNLOCKING) {
         if (!unlock(call, &all)) {
             return;

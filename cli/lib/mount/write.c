@@ -63,7 +63,21 @@ static bool drop_privileges(struct mount_call *call) {
     return true;
 }
 
+/* A mapping keeps its handle after the close. */
+static bool may_have_closed_mapping(const struct mount_file *file) {
+    const struct shoal_fs_handle *handle;
+    LIST_FOREACH(handle, &file->handles, link) {
+        if (handle->reads && handle->writes && handle->was_closed) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void write_step(struct mount_call *call) {
+    if ((call->in.flags & SHOAL_FS_MAPPED) && may_have_closed_mapping(call->file)) {
+        call->in.flags |= SHOAL_FS_DURABLE;
+    }
     if (!drop_privileges(call)) {
         return;
     }
@@ -85,9 +99,12 @@ void write_step(struct mount_call *call) {
     call->commits |= is_durable || (!(call->in.flags & SHOAL_FS_FRAGMENT) && !space_is_sure(call->file));
     if (call->commits) {
         fsync_step(call);
-    } else {
-        call_finish(call, 0);
+        return;
     }
+    if (call->in.flags & SHOAL_FS_STARTS_COMMIT) {
+        (void)want_flush(call->file);
+    }
+    call_finish(call, 0);
 }
 
 static void content_changed(struct mount_call *call, struct mount_file *file, bool is_changed) {
