@@ -124,6 +124,11 @@ void scenario_mount_space(struct script *s) {
     m = open_named(a, "sparse");
     script_require(s, write_byte(&m) == 0, "a commit succeeds again");
     script_expect(s, call(&m, writing(QUOTA, 1)).error == EDQUOT, "only a close reports the zeros before a write");
+    m = open_named(a, "record");
+    script_require(s, write_byte(&m) == 0, "a commit succeeds again");
+    struct shoal_fs_call fragment = writing(1, QUOTA);
+    fragment.flags = SHOAL_FS_APPEND | SHOAL_FS_FRAGMENT;
+    script_expect(s, call(&m, fragment).error == EDQUOT, "only a close reports a record that ends with a page");
     m = open_named(a, "small");
     script_require(s, write_byte(&m) == 0, "a commit succeeds again");
     script_expect(s, call_cached(&m, writing(0, 1)) == 0, "a write waits although it surely fits into the quota");

@@ -519,6 +519,7 @@ void append_lock_release(struct mount_file *file);
 
 void space_learn(struct mount *mount, uint8_t op, const struct fs_response *response); /* from any response */
 void space_learn_periodic(struct mount *mount, const struct fs_response *response, uint64_t sent_ms);
+bool call_check_fragment(struct mount_call *call); /* returns false while it waits, or has failed */
 bool space_is_sure(const struct mount_file *file); /* for its buffered writes */
 
 /* ---- open_pages.c ---- */

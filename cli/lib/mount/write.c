@@ -45,8 +45,8 @@ static bool drop_set_ids(struct mount_call *call) {
 }
 
 /* Returns false while it waits, and after a failure. */
-static bool drop_privileges(struct mount_call *call) {
-    enum { DROPPING_SET_IDS, DROPPING_CAPABILITY, WRITING };
+static bool prepare_write(struct mount_call *call) {
+    enum { DROPPING_SET_IDS, DROPPING_CAPABILITY, CHECKING_SPACE, WRITING };
     if (call->stage == DROPPING_SET_IDS) {
         if ((call->in.flags & SHOAL_FS_DROPS_SET_IDS) && !drop_set_ids(call)) {
             return false;
@@ -56,6 +56,12 @@ static bool drop_privileges(struct mount_call *call) {
     }
     if (call->stage == DROPPING_CAPABILITY) {
         if ((call->in.flags & SHOAL_FS_DROPS_CAPABILITY) && !call_drop_capability(call)) {
+            return false;
+        }
+        call->stage = CHECKING_SPACE;
+    }
+    if (call->stage == CHECKING_SPACE) {
+        if ((call->in.flags & SHOAL_FS_FRAGMENT) && !call_check_fragment(call)) {
             return false;
         }
         call->stage = WRITING;
@@ -78,7 +84,7 @@ void write_step(struct mount_call *call) {
     if ((call->in.flags & SHOAL_FS_MAPPED) && may_have_closed_mapping(call->file)) {
         call->in.flags |= SHOAL_FS_DURABLE;
     }
-    if (!drop_privileges(call)) {
+    if (!prepare_write(call)) {
         return;
     }
     if (call->in.offset > FS_SIZE_MAX || call->in.data_size > FS_SIZE_MAX - call->in.offset) {
