@@ -85,6 +85,13 @@ void scenario_mount_shared_memory(struct script *s) {
     struct mounted a_log = open_named(a, "db-wal"), b_log = open_named(b, "db-wal");
     script_expect(s, call(&a_log, share).error == 0 && call(&b_log, share).error == 0, "mounts cannot share a lock");
 
+    struct mounted a_lock = open_named(a, "db-lock"), b_lock = open_named(b, "db-lock");
+    script_expect(s, lock_byte(&a_lock, 1) == 0 && lock_byte(&b_lock, 2) == 0, "mounts cannot share a lock file");
+    a_lock = open_named(a, "lmdb-lock");
+    b_lock = open_named(b, "lmdb-lock");
+    script_expect(s, call(&a_lock, share).error == 0 && call(&b_lock, share).error == EAGAIN,
+                  "two mounts share an LMDB database without a directory");
+
     a = open_named(a, "db-shm");
     b = open_named(b, "db-shm");
     script_expect(s, call(&a, share).error == 0 && lock_byte(&a, 1) == 0, "two owners cannot share one mount's memory");

@@ -33,6 +33,7 @@ struct mount_slot {
     uint64_t refused_ms;        /* since when the locks of readers refuse a lock, or 0 */
     uint64_t refused_byte;      /* of the first such lock */
     bool is_shared_memory;      /* by the name under which it was last seen */
+    bool has_lock_suffix;       /* likewise */
     bool was_open;              /* this inode, or another that has had the slot */
     bool had_acl;               /* the caller has read one, also of another inode that has had the slot */
 
@@ -619,6 +620,7 @@ bool mount_is_locking(const struct mount *mount, const struct mount_file *file);
 /* ---- shared_memory.c ---- */
 
 void shared_memory_named(struct mount *mount, uint64_t number, const char *name);
+void shared_memory_note_lock(struct mount_file *file, const struct shoal_fs_lock *lock); /* before it is requested */
 bool shared_memory_is_foreign(const struct mount_call *call); /* whether the lock in its response is another mount's */
 void shared_memory_refuse(struct mount_call *call);
 void shared_memory_taken(const struct mount_file *file); /* before its first lock is recorded */

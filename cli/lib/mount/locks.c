@@ -452,6 +452,7 @@ static bool prepare_lock(struct mount_call *call) {
 }
 
 void lock_step(struct mount_call *call) {
+    shared_memory_note_lock(call->file, &call->in.lock);
     if (call->in.lock.mode == SHOAL_FS_UNLOCKED) {
         if (unlock(call, &call->in.lock)) {
             call_finish(call, call->in.handle->has_lost_locks ? EIO : 0);

@@ -12,15 +12,24 @@ static bool has_suffix(const char *name, const char *suffix) {
 }
 
 void shared_memory_named(struct mount *mount, uint64_t number, const char *name) {
-    const bool is_shared = has_suffix(name, "-shm") || has_suffix(name, ".mdb-lock") || strcmp(name, "lock.mdb") == 0;
+    const bool is_shared = has_suffix(name, "-shm") || strcmp(name, "lock.mdb") == 0;
     struct mount_slot *slot = slot_find(mount, number);
     struct mount_file *file = file_find(mount, number);
     if (slot) {
         slot->is_shared_memory = is_shared;
+        slot->has_lock_suffix = has_suffix(name, "-lock");
     }
     if (file) {
         file->is_shared_memory |= is_shared;
     }
+}
+
+/* Without a directory of its own, LMDB adds "-lock" to any name. Ordinary lock files have that suffix too, but LMDB
+ * begins with a lock on exactly the first byte. */
+void shared_memory_note_lock(struct mount_file *file, const struct shoal_fs_lock *lock) {
+    const struct mount_slot *slot = slot_find(file->mount, file->inode.number);
+    const bool is_first_byte = !lock->is_flock && lock->first == 0 && lock->last == 0;
+    file->is_shared_memory |= slot && slot->has_lock_suffix && is_first_byte;
 }
 
 bool shared_memory_is_foreign(const struct mount_call *call) {
