@@ -427,6 +427,20 @@ def append_handles(a: Path, b: Path, _rounds: int) -> None:
         assert (b / "log").stat().st_mode & 0o7777 == mode and not os.listxattr(b / "log")
 
 
+def follower(a: Path, b: Path, _rounds: int) -> None:
+    """A reads its log like `tail -f`, while it appends through the kernel's pages, and B appends too."""
+    seen = b""
+    with open(a / "log", "a+b", buffering=0) as own, open(a / "log", "rb", buffering=0) as reader:
+        for turn in range(5):
+            with open(b / "log", "ab") as rival:
+                rival.write(record_of(1, turn, 50))
+            os.stat(a / "log")
+            seen += reader.read()
+            own.write(record_of(0, turn, 30))
+            seen += reader.read()
+    assert seen == (b / "log").read_bytes()
+
+
 def eventually(condition, what: str) -> None:
     deadline = time.monotonic() + 30
     while not condition():

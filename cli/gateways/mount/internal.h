@@ -68,6 +68,7 @@ struct kernel_request {
     uint64_t offset;
     bool with_attributes, truncates, appends;
     struct page_range bypassed; /* the pages that a direct write has made stale; may have no inode */
+    struct page_range guessed;  /* the place at which the kernel has put an append into its pages; likewise */
     pid_t pid;
     uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
     bool has_ended;
@@ -91,6 +92,7 @@ struct fuse_adapter {
     } usable;
     uint64_t page_fills;                           /* counts the requests that may give the kernel a page */
     struct direct_append appended[APPENDED_FILES]; /* the last one to a file, by its inode */
+    bool was_read[APPENDED_FILES];                 /* since the last drop of a guessed place, by inode */
     uint64_t size_blocks;                          /* as statfs last reported it */
     bool has_acls;                                 /* the kernel enforces them */
     struct log_writer *system_log;                 /* in the background */
@@ -115,6 +117,7 @@ bool invalidator_is_dropping(const struct invalidator *v, uint64_t inode);
 bool invalidator_may_be_dropping(const struct invalidator *v, uint64_t inode);
 void invalidator_collect(struct invalidator *v);                    /* call when done_fd is readable */
 void invalidator_wait(const struct invalidator *v, int timeout_ms); /* until done_fd is readable */
+void invalidator_await_all(struct invalidator *v, int timeout_ms);  /* leaves done_fd readable */
 void invalidator_stop(struct invalidator *v);                       /* after the kernel has ended the session */
 
 /* metrics.c. The first prints its error, and metrics_close must follow it in any case. */

@@ -69,6 +69,16 @@ void invalidator_wait(const struct invalidator *v, int timeout_ms) {
     (void)poll(&(struct pollfd){.fd = v->done_fd, .events = POLLIN}, 1, timeout_ms);
 }
 
+void invalidator_await_all(struct invalidator *v, int timeout_ms) {
+    const uint64_t done = v->done, until_ms = shoal_now_ms() + (uint64_t)timeout_ms;
+    for (uint64_t now = shoal_now_ms(); v->done < v->sent && now < until_ms; now = shoal_now_ms()) {
+        invalidator_wait(v, (int)(until_ms - now));
+        invalidator_collect(v);
+    }
+    (void)eventfd_write(v->done_fd, v->done - done); /* The main loop sends the replies that have waited for these. */
+    v->done = done;
+}
+
 void invalidator_stop(struct invalidator *v) {
     close(v->ranges[1]);
     pthread_join(v->thread, NULL);

@@ -250,7 +250,7 @@ static void on_open(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *fil
 }
 
 static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset, struct fuse_file_info *file) {
-    (void)inode;
+    adapter->was_read[inode % APPENDED_FILES] = true;
     CALL(req, reply_data, .kind = SHOAL_FS_READ, .handle = handle_of(file), .offset = (uint64_t)offset, .length = size);
 }
 
@@ -275,6 +275,8 @@ static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t
     if (file->fh & HANDLE_IS_DIRECT) {
         flags |= SHOAL_FS_DROPS_CAPABILITY | (adapter->fuse.req_ctx(req)->uid != 0 ? SHOAL_FS_DROPS_SET_IDS : 0);
         request.bypassed = (struct page_range){inode, (uint64_t)offset, size};
+    } else if (flags & SHOAL_FS_APPEND) {
+        request.guessed = (struct page_range){inode, (uint64_t)offset, size};
     }
     /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. */
     if ((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) {

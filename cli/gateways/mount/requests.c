@@ -8,6 +8,7 @@
 #include <string.h>
 #include <syslog.h>
 #include <time.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "cli/gateways/mount/internal.h"
@@ -214,12 +215,33 @@ static void note_direct_append(struct kernel_request *request) {
     last->page_fills = adapter->page_fills;
 }
 
+/* The reply to an append raises the size, and a follower would then read the record at a place that it will not keep.
+ * The write itself locks a last page that the kernel has not read. No reader gets that one from the cache, and its drop
+ * would wait for the reply. The mount cannot be sure of that state, so the wait is brief. */
+static void drop_guessed_place(struct fuse_adapter *adapter, struct page_range range) {
+    const uint64_t page = (uint64_t)getpagesize();
+    const uint64_t first_page_end = (range.offset / page + 1) * page, end = range.offset + range.size;
+    const bool begins_page = range.offset % page == 0;
+    bool *was_read = &adapter->was_read[range.inode % APPENDED_FILES];
+    if (end > first_page_end || (begins_page && end == first_page_end)) {
+        range.size = end / page * page - range.offset;
+    } else if (begins_page || !*was_read) {
+        return;
+    }
+    *was_read = false;
+    drop_pages(adapter, range);
+    invalidator_await_all(&adapter->invalidator, DROP_WAIT_MS);
+}
+
 static void call_ended(struct kernel_request *request, int rc, const struct shoal_fs_result *result) {
     struct fuse_adapter *adapter = request->adapter;
     request->has_ended = true;
     TAILQ_REMOVE(&adapter->running, request, link);
     if (rc == 0 && result->error == 0 && request->appends && request->bypassed.inode != 0) {
         note_direct_append(request);
+    }
+    if (rc == 0 && result->is_changed && request->guessed.inode != 0) {
+        drop_guessed_place(adapter, request->guessed);
     }
     if (rc == 0 && result->is_changed) {
         drop_pages(adapter, (struct page_range){.inode = result->stat.inode});

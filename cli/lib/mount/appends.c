@@ -92,7 +92,8 @@ int call_append(struct mount_call *call) {
         file->fragment_thread = call->in.thread;
     }
     call->result.stat.inode = call->in.inode;
-    call->result.is_changed |= offset != call->in.offset;
+    /* The caller has put the record of a handle that reads into its pages, at a place that a rival may take. */
+    call->result.is_changed |= offset != call->in.offset || (file->has_rival && call->in.handle->reads);
     return 0;
 }
 
