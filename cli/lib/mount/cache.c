@@ -7,8 +7,6 @@
 #include "cli/lib/mount/internal.h"
 #include "crypto/minmax.h"
 
-#define CACHED_BYTES_MAX ((size_t)48 << 20) /* blocks that are being loaded may exceed it */
-
 /* ---- blocks ---- */
 
 struct cached_block *block_find(const struct mount_file *file, uint64_t offset, uint32_t size) {
@@ -55,7 +53,7 @@ struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t c
     cost += sizeof(*block);
 
     /* Evict the least recently used blocks, except those that are still loading. */
-    for (; block && mount->now.cached_bytes + cost > CACHED_BYTES_MAX; block = next) {
+    for (; block && mount->now.cached_bytes + cost > MOUNT_CACHED_BYTES_MAX; block = next) {
         next = TAILQ_NEXT(block, link);
         if (block->is_loaded) {
             block_free(block);
@@ -90,7 +88,7 @@ static void block_update(struct cached_block *block, struct space_bytes patches)
     block->patches = fs_bytes_of(&block->copy);
     mount->now.cached_bytes += sizeof(*block) + block->copy.capacity - block->cost;
     block->cost = sizeof(*block) + block->copy.capacity;
-    if (block->copy.error || mount->now.cached_bytes > CACHED_BYTES_MAX) {
+    if (block->copy.error || mount->now.cached_bytes > MOUNT_CACHED_BYTES_MAX) {
         block_free(block);
     }
 }

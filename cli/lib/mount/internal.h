@@ -18,6 +18,7 @@
 #define MOUNT_DETACHED 64
 #define MOUNT_PAGE_CHECKS 16
 #define MOUNT_APPEND_MAX (16 * FS_BLOCK)
+#define MOUNT_CACHED_BYTES_MAX ((size_t)48 << 20) /* blocks that are being loaded may exceed it */
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
 struct mount_slot {
@@ -144,7 +145,12 @@ struct cached_block {
     struct space_bytes patches;
     int error;
     size_t cost;
-    bool is_loaded, is_ahead;
+    uint64_t requested_ms;
+    bool is_loaded, is_ahead, is_random;
+};
+
+struct load_times {
+    uint64_t count, sum_ms;
 };
 
 struct lock_owner {
@@ -206,6 +212,7 @@ struct mount_file {
     uint64_t read_end; /* the index after the last block that was read */
     uint32_t read_ahead;
     uint64_t run_from, run_to; /* the bytes of the latest reads that have followed each other */
+    struct load_times random_parts, random_blocks;
 
     LIST_HEAD(, lock_owner) owners;
     uint64_t lease;               /* of their locks; 0 without any */
@@ -566,6 +573,11 @@ bool small_file_find(const struct mount *mount, const struct fs_inode *inode, st
 
 mount_step read_step;
 void loads_step(struct mount_file *file);
+
+/* ---- random_reads.c ---- */
+
+bool random_read_takes_block(const struct mount_file *file, uint64_t index); /* at a miss */
+void random_read_loaded(const struct cached_block *block);
 
 /* ---- files.c: open files, and attributes ---- */
 

@@ -29,10 +29,20 @@ static struct cached_block *load(struct mount_file *file, uint64_t index, uint32
     }
     block->from = from;
     block->to = to;
+    block->requested_ms = mount_now_ms(file->mount);
     block->load = mount_request(file->mount, &file->op, &request);
     if (!block->load || block->load->status != CLIENT_PENDING) {
         block_free(block);
         return NULL;
+    }
+    return block;
+}
+
+static struct cached_block *load_random(struct mount_file *file, uint64_t index, uint32_t from, uint32_t to) {
+    const bool is_whole = random_read_takes_block(file, index);
+    struct cached_block *block = load(file, index, is_whole ? 0 : from, is_whole ? FS_BLOCK : to);
+    if (block) {
+        block->is_random = true;
     }
     return block;
 }
@@ -43,6 +53,9 @@ static void block_loaded(struct cached_block *block) {
     const struct fs_response *response = NULL;
     int rc = mount_response(file->mount, block->load, &response);
     block->is_loaded = true;
+    if (block->is_random) {
+        random_read_loaded(block);
+    }
     if (rc != 0) {
         block->error = mount_errno(rc, FS_OK);
         return;
@@ -138,7 +151,7 @@ static int read_part(struct mount_call *call, uint64_t offset, uint32_t size) {
             small_file_missed(file);
             block = load(file, index, 0, FS_BLOCK);
         } else if (!block) {
-            block = load(file, index, from, from + size);
+            block = load_random(file, index, from, from + size);
         }
         if (!block || !block->is_loaded) {
             read_ahead(call, index);
