@@ -77,3 +77,41 @@ void scenario_mount_random_reads(struct script *s) {
     script_expect(s, misses > BLOCKS * PARTS * 3 / 4, "a narrow link carries whole blocks: %u reads wait", misses);
     fixture_end(d);
 }
+
+/* ---- the files of a directory ---- */
+
+void scenario_mount_medium_files(struct script *s) {
+    enum { FILES = 24, SIZE = 50000, CHANGED = 10, CHANGED_SEED = 100, WAITS_MAX = 4 };
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_remotely(d);
+    struct shoal_fs_handle *written[FILES];
+    char names[FILES][2] = {0};
+    uint64_t inodes[FILES];
+    set_links(d, 0);
+    for (int i = 0; i < FILES; i++) {
+        names[i][0] = (char)('A' + i);
+        a.handle = NULL;
+        a.handle = written[i] = call(&a, on_name(SHOAL_FS_CREATE, names[i])).handle;
+        write_content(&a, (uint64_t)i, SIZE);
+    }
+    cache_result(&b, on_name(SHOAL_FS_LOOKUP, names[0]));
+    for (int i = 0; i < FILES; i++) {
+        inodes[i] = call(&b, on_name(SHOAL_FS_LOOKUP, names[i])).stat.inode;
+    }
+
+    unsigned waits = 0;
+    for (int i = 0; i < FILES && !s->failed; i++) {
+        if (i == CHANGED) {
+            a.handle = written[i];
+            write_content(&a, CHANGED_SEED, SIZE);
+        }
+        b.handle = NULL;
+        b.handle = call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inodes[i]}).handle;
+        waits += read_page(&b, i == CHANGED ? CHANGED_SEED : (uint64_t)i, 0);
+        fixture_run_for(d, 2 * TRIP_MS);
+    }
+    script_expect(s, waits <= WAITS_MAX, "%u files are not read ahead", waits);
+    fixture_end(d);
+}

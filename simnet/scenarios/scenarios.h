@@ -686,6 +686,7 @@
     X(mount_other_tree, "mount-other-tree", "a stopped mount, another bucket of its arc, and the deletion of its own") \
     X(mount_misread, "mount-misread", "a random read of a whole chunk verifies its digest")                            \
     X(mount_random_reads, "mount-random-reads", "random reads load whole blocks, but not over a narrow link")          \
+    X(mount_medium_files, "mount-medium-files", "files over 32 KiB are read ahead, and another mount changes one")     \
     X(mount_parts, "mount-parts", "random reads of chunks, patches and holes")                                         \
     X(mount_slow_link, "mount-slow-link", "small requests of a remote mount during an upload and a download")          \
     X(mount_quota, "mount-quota", "a rename of a closed file whose writes a quota has refused")                        \

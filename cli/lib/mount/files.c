@@ -347,8 +347,7 @@ int call_open(struct mount_call *call, const struct fs_inode *inode) {
     return 0;
 }
 
-/* Caches the whole current content, which saves the first read a request. */
-static void keep_content(struct mount_file *file, struct space_bytes patches) {
+void file_keep_content(struct mount_file *file, struct space_bytes patches) {
     if (patches.size == 0 || !fs_patches_valid(patches) || block_find(file, 0, FS_BLOCK)) {
         return;
     }
@@ -387,7 +386,7 @@ static int open_responded(struct mount_call *call) {
 
     TRY(call_open(call, &inode));
     if (!call->response->more && call->response->inode.content == call->result.handle->file->inode.content) {
-        keep_content(call->result.handle->file, call->response->data);
+        file_keep_content(call->result.handle->file, call->response->data);
     }
     call_describe(call, &inode);
     return 0;
@@ -411,7 +410,7 @@ static int open_cached(struct mount_call *call, const struct fs_inode *inode, st
     call->sent_ms = mount_now_ms(call->mount);
     slot_find(call->mount, inode->number)->opened = inode->change;
     TRY(call_open(call, inode));
-    keep_content(call->result.handle->file, patches);
+    file_keep_content(call->result.handle->file, patches);
     call_describe(call, inode);
     return 0;
 }

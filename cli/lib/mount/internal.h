@@ -13,6 +13,7 @@
 #define MOUNT_ACLS 4096
 #define MOUNT_FILE_BUCKETS 1024
 #define MOUNT_BATCHES_AHEAD 32
+#define MOUNT_MEDIUM_FILES 16
 #define MOUNT_LAST_LOOKUPS 64
 #define MOUNT_MESSAGE_SIZE 256
 #define MOUNT_DETACHED 64
@@ -89,6 +90,13 @@ struct ahead_batch {
     struct client_op *request; /* it owns the contents */
     struct space_bytes contents;
     uint32_t opens;
+    bool is_loading;
+};
+
+/* A larger one, which is read ahead with its own FS_READ. */
+struct medium_file {
+    uint64_t inode; /* 0: none */
+    struct client_op *request;
     bool is_loading;
 };
 
@@ -267,6 +275,10 @@ struct mount {
     TAILQ_HEAD(, cached_names) names;
     struct ahead_batch ahead[MOUNT_BATCHES_AHEAD];
     uint64_t batches_ahead;
+    struct {
+        struct medium_file files[MOUNT_MEDIUM_FILES];
+        uint32_t next;
+    } medium;
     struct page_check page_checks[MOUNT_PAGE_CHECKS];
     struct client_op *detached[MOUNT_DETACHED]; /* requests whose responses do not matter */
     uint64_t page_losses;                       /* how often the caller was found to have dropped its pages */
@@ -569,6 +581,13 @@ void small_file_missed(const struct mount_file *file); /* when a read must load 
 /* Finds a file that was read ahead, and so is not encrypted. Only a small one has patches. */
 bool small_file_find(const struct mount *mount, const struct fs_inode *inode, struct space_bytes *ret_patches);
 
+/* ---- medium_files.c ---- */
+
+bool is_medium_file(const struct mount *mount, const struct fs_inode *inode);
+void medium_file_load(struct mount *mount, uint64_t number); /* it replaces the oldest one */
+void medium_files_step(struct mount *mount);
+bool medium_file_take(struct mount_file *file); /* caches its content, if that was read ahead; false until mount_wake */
+
 /* ---- read.c ---- */
 
 mount_step read_step;
@@ -589,6 +608,8 @@ bool call_holds(struct mount_call *call,
 void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_named, struct shoal_fs_stat *out);
 void call_describe(struct mount_call *call, const struct fs_inode *inode); /* also sets is_changed */
 void call_report_growth(struct mount_call *call); /* sets is_changed for the described inode, unless it has shrunk */
+/* Caches the whole current content, which saves the first read a request. */
+void file_keep_content(struct mount_file *file, struct space_bytes patches);
 void handle_free(struct shoal_fs_handle *handle);
 int file_error(const struct mount_file *file);                        /* of dropped writes, while any handle has it */
 int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns a value of errno */

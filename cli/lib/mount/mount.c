@@ -77,6 +77,7 @@ static uint64_t keep_step(struct mount *mount) {
 
 static void mount_run(struct client_op *op) {
     small_files_step((struct mount *)op);
+    medium_files_step((struct mount *)op);
     const uint64_t lease_ms = lease_step((struct mount *)op);
     const uint64_t keep_ms = keep_step((struct mount *)op);
     const uint64_t poll_ms = leases_step((struct mount *)op);

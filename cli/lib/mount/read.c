@@ -145,6 +145,9 @@ static int read_part(struct mount_call *call, uint64_t offset, uint32_t size) {
     struct mount_file *file = call->file;
     const uint64_t index = offset / FS_BLOCK;
     const uint32_t from = (uint32_t)(offset % FS_BLOCK);
+    if (index == 0 && !medium_file_take(file)) {
+        return EAGAIN;
+    }
     struct cached_block *block = block_find(file, offset, size);
     if (index * FS_BLOCK < file->inode.size) {
         if (!block && call->is_sequential) {

@@ -3,7 +3,7 @@
  *
  *   lookup    a page of that directory
  *   listing   the subtrees of that subdirectory, and of those after it
- *   open      the contents of the next small files (small_files.c)
+ *   open      the contents of the next files of up to a block (small_files.c, medium_files.c)
  *
  * A directory that was listed ahead counts as having had those misses. */
 #include <string.h>

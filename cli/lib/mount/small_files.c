@@ -3,6 +3,8 @@
 #include "cli/lib/mount/internal.h"
 
 #define AHEAD_BYTES_MAX (128 * 1024)
+#define MEDIUM_BYTES_MAX (512 * 1024)             /* of a batch, before its last file */
+#define MEDIUM_FILES_MAX (MOUNT_MEDIUM_FILES / 3) /* two batches and the rest of a third may be unread */
 #define CHOSEN_BYTES_MAX (FS_CONTENTS_MAX * sizeof(uint64_t))
 
 bool small_file_find(const struct mount *mount, const struct fs_inode *inode, struct space_bytes *ret_patches) {
@@ -43,24 +45,44 @@ static bool is_ahead(const struct mount *mount, const struct mount_slot *slot) {
 }
 
 /* The open of a larger file needs a request only if its attributes may say that it is encrypted. */
+static bool needs_contents(const struct fs_inode *inode) {
+    const bool may_be_encrypted = (inode->mode & FS_TYPE) == FS_FILE && inode->xattr_bytes != 0;
+    return is_small(inode) || may_be_encrypted;
+}
+
 static bool is_unread(const struct mount *mount, const struct mount_slot *slot) {
-    const bool may_be_encrypted = (slot->inode.mode & FS_TYPE) == FS_FILE && slot->inode.xattr_bytes != 0;
-    return (is_small(&slot->inode) || may_be_encrypted) && !seems_paged(mount, slot) && !is_ahead(mount, slot);
+    const bool needs_request = needs_contents(&slot->inode) || is_medium_file(mount, &slot->inode);
+    return needs_request && !seems_paged(mount, slot) && !is_ahead(mount, slot);
 }
 
 struct choice {
     uint8_t inodes[CHOSEN_BYTES_MAX];
     size_t size;
     uint64_t bytes;
+    uint64_t medium_files, medium_bytes;
 };
+
+static void add_file(struct mount *mount, struct mount_slot *slot, struct choice *choice) {
+    if (needs_contents(&slot->inode)) {
+        put_u64(choice->inodes + choice->size, slot->inode.number);
+        choice->size += sizeof(uint64_t);
+        choice->bytes += is_small(&slot->inode) ? slot->inode.size : 0;
+    }
+    if (is_medium_file(mount, &slot->inode)) {
+        medium_file_load(mount, slot->inode.number);
+        choice->medium_files++;
+        choice->medium_bytes += slot->inode.size;
+    }
+    slot->ahead = mount->batches_ahead + 1;
+}
 
 /* Assigns the file to the next batch, if it is unread. Returns false once that is full. Accepts NULL. */
 static bool choose(struct mount *mount, struct mount_slot *slot, struct choice *choice) {
     if (slot && is_unread(mount, slot)) {
-        put_u64(choice->inodes + choice->size, slot->inode.number);
-        choice->size += sizeof(uint64_t);
-        choice->bytes += is_small(&slot->inode) ? slot->inode.size : 0;
-        slot->ahead = mount->batches_ahead + 1;
+        add_file(mount, slot, choice);
+    }
+    if (choice->medium_files == MEDIUM_FILES_MAX || choice->medium_bytes >= MEDIUM_BYTES_MAX) {
+        return false;
     }
     return choice->bytes < AHEAD_BYTES_MAX && choice->size < CHOSEN_BYTES_MAX;
 }
@@ -84,7 +106,7 @@ static void choose_files(struct mount *mount, const struct mount_slot *first, st
 static void begin_batch(struct mount *mount, const struct mount_slot *first) {
     struct choice choice = {0};
     choose_files(mount, first, &choice);
-    if (choice.size == 0) {
+    if (choice.size == 0 && choice.medium_files == 0) {
         return;
     }
     mount->batches_ahead++;
@@ -94,7 +116,7 @@ static void begin_batch(struct mount *mount, const struct mount_slot *first) {
     }
     client_op_free(batch->request);
     const struct fs_request request = {.op = FS_CONTENTS, .name = {choice.inodes, choice.size}};
-    *batch = (struct ahead_batch){.request = mount_request(mount, &mount->op, &request)};
+    *batch = (struct ahead_batch){.request = choice.size > 0 ? mount_request(mount, &mount->op, &request) : NULL};
     batch->is_loading = batch->request && batch->request->status == CLIENT_PENDING;
 }
 
