@@ -343,6 +343,7 @@ CASES = {
         "S3 with TLS, four streams", functools.partial(stream, streams=4), (*SHOALS, "minio"), Setup("tls", tls=True)
     ),
     "mount": Case("A mount", mounts.local, (*COPIES, "seaweedfs"), Setup("mount")),
+    "far-mount": Case("A mount 20 ms away", mounts.far, (*COPIES, "seaweedfs"), Setup("20 ms", nodes=1, trip_ms=20)),
     "distant": Case("A mount 30 ms away", mounts.distant, COPIES, Setup("distant", nodes=1, trip_ms=30)),
     "depth": Case("One node with a slow disk", depth, COPIES, Setup("depth", nodes=1, can_hang_disk=True)),
     "listing": Case("Listing files of 30 kB", listing, COPIES, Setup("listing", nodes=1)),

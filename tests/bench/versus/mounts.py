@@ -16,6 +16,7 @@ from workload import KIB, MIB, Plan, Rows, random_file, timed
 SYNCED_WRITES = 500
 INSERTS = 100
 RANDOM_READS = 50
+MANY_RANDOM_READS = 300
 NAMES = 100_000
 SLOW_KBIT_S = 2000
 
@@ -88,10 +89,27 @@ def insert_rows(path: Path) -> None:
         database.executescript("create table t (a);" + "insert into t values (1);" * (INSERTS - 1))
 
 
-def read_randomly(path: Path) -> None:
+def read_randomly(path: Path, count: int = RANDOM_READS) -> None:
     with path.open("rb", buffering=0) as file:
-        for offset in random.Random(1).sample(range(0, path.stat().st_size, 4 * KIB), RANDOM_READS):
+        for offset in random.Random(1).sample(range(0, path.stat().st_size, 4 * KIB), count):
             os.pread(file.fileno(), 4 * KIB, offset)
+
+
+def far(system: System, _plan: Plan) -> Rows:
+    def cold_seconds(*command: object) -> float:
+        system.mount_remotely()
+        return timed(lambda: system.run(*command))
+
+    top, archive = system.mount(), system.folder / "tree.tar"
+    system.run("tar", "-C", source_tree(), "-cf", archive, "lib")
+    stored = system.put_into_mount(source_tree())
+    (top / "large").write_bytes(os.urandom(32 * MIB))
+    yield "`tar x` of npm's `lib`, s", cold_seconds("tar", "-C", top, "-xf", archive)
+    yield "Cold `ls -lR` of npm's source, s", cold_seconds("ls", "-lR", stored)
+    yield "Cold `grep -r` of it, s", cold_seconds("grep", "-rc", "x", stored)
+    system.mount_remotely()
+    seconds = timed(lambda: read_randomly(top / "large", MANY_RANDOM_READS))
+    yield f"{MANY_RANDOM_READS} random reads of 4 KiB in 32 MiB, s", seconds
 
 
 def longest_stat_s(folder: Path, *command: object) -> float:

@@ -203,6 +203,17 @@ class System:
         """Stores a tree in that file system with the system's own client, and returns its path in the mount."""
         raise NotImplementedError
 
+    def start_link(self, port: int, target_port: int) -> Path:
+        """Starts a proxy with the setup's round trip, and the rate in the file `rate`. Returns its log."""
+        link, rate = Path(__file__).with_name("slow_link.py"), self.folder / "rate"
+        log = self.spawn_program(sys.executable, "-B", link, port, target_port, self.setup.trip_ms, rate)
+        await_start("the link", lambda: "ready" in log.read_text())
+        return log
+
+    def mount_remotely(self) -> None:
+        """Replaces the mount by one behind such a link, with empty caches."""
+        raise NotImplementedError
+
     def etcd_address(self, n: int, port_prefix: int = 2379) -> str:
         return f"{self.hosts[n].address if self.setup.links else '127.0.0.1'}:{port_prefix}{n}"
 
@@ -329,13 +340,9 @@ class Shoal(System):
         """Replaces the mount by that of a login, with empty caches. 0 is an unlimited rate."""
         self.run("umount", self.mount_point)
         self.servers.pop().wait()
-        rate = self.folder / "rate"
-        rate.write_text(str(kbit_s))
+        (self.folder / "rate").write_text(str(kbit_s))
         if not self.link_log:
-            link = Path(__file__).with_name("slow_link.py")
-            log = self.spawn_program(sys.executable, "-B", link, LINK_PORT, NODE_PORT, self.setup.trip_ms, rate)
-            await_start("the link", lambda: "ready" in log.read_text())
-            self.link_log = log
+            self.link_log = self.start_link(LINK_PORT, NODE_PORT)
             ticket = self.command("invite", "--client", "--prefix", "files/")
             self.run(self.program, "login", "--as", "bench", stdin=ticket)
         self.spawn_mount("mount", "-f", "-s", "bench", *options, "files", self.mount_point)
@@ -524,6 +531,20 @@ class Seaweed(System):
     def put_into_mount(self, folder: Path) -> Path:
         self.run(self.program, "filer.copy", folder, "http://127.0.0.1:19320/")
         return self.mount_point / folder.name
+
+    def mount_remotely(self) -> None:
+        """The filer passes the content on, so that it crosses the link too."""
+        self.run("umount", self.mount_point)
+        self.servers.pop().wait()
+        rate = self.folder / "rate"
+        if not rate.exists():
+            rate.write_text("0")
+            for port in 19320, 29320:  # HTTP and gRPC
+                self.start_link(port + 1, port)
+        cache = self.folder / f"cache-{secrets.token_hex(4)}"
+        cache.mkdir()
+        options = "-filer=127.0.0.1:19321", "-volumeServerAccess=filerProxy", f"-cacheDir={cache}"
+        self.spawn_mount("mount", *options, f"-dir={self.mount_point}")
 
 
 class Etcd(System):
