@@ -94,7 +94,7 @@ program_of() { # "caught:" LINE
 
 # How a command of the build compiles or links, with another output.
 compile() { # NAME FILE DIRECTORY
-    object=$(ninja -C "$build" -t targets all | sed -n "s|^\(CMakeFiles/shoal_[a-z0-9]*\.dir/$2\.o\): .*|\1|p" | head -n 1)
+    object=$(ninja -C "$build" -t targets all | sed -n "s|^\(CMakeFiles/shoal_[a-z0-9_]*\.dir/$2\.o\): .*|\1|p" | head -n 1)
     command=$(ninja -C "$build" -t commands "$object" 2>/dev/null | tail -n 1 |
         sed -e 's| -MD -MT [^ ]* -MF [^ ]*||' -e "s| -o .*| -w -O0 -g0 -o $3/mutant.o -c $3/${2##*/}|")
     (cd "$build" && eval "$command") || trouble "mutation $1 does not compile"
