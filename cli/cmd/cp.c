@@ -273,6 +273,7 @@ static int read_options(struct cli_args *args, struct copy_command *c) {
 static int copy_run(struct cli_args *args) {
     struct copy_command c = {.request.moves = args->command == &command_mv};
     tree_options_init(&c.tree, args, c.request.moves ? PLAN_MOVE : PLAN_COPY);
+    c.tree.no_ignore = c.request.moves; /* Ignored files stay with their rules. */
     int exit_code;
     if (read_options(args, &c) == CLI_STOP) {
         exit_code = args->exit;
@@ -370,7 +371,7 @@ const struct cli_command command_mv = {
         "Each file moves in one transaction, so after any failure it has exactly one of its two names. Retry\n"
         "an interrupted mv -r to move the rest. 'shoal undo' on the old name restores the moved file there;\n"
         "a rename within a file system keeps no such version. mv -r out of one copies all hard links before\n"
-        "it removes them.\n\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
+        "it removes them. The files that a .shoalignore names move too.\n\n" TREE_PATTERN_USAGE "\n"
         "Example:\n\n"
         "    shoal mv archive/report.pdf archive/2026/report.pdf\n",
     .protects_sse = true,

@@ -336,7 +336,7 @@ const struct cli_command command_sync = {
         "the pending, held and conflicting files, also beside --watch. Its JSON is {stored, fetched, removed,\n"
         "trashed, unchanged, held, ignored, skipped, failed, size, already_stored, sent, conflicts,\n"
         "up_to_date}.\n\n"
-        "--two-way ignores the patterns in DIRECTORY/.shoalignore, which travels, and in\n"
+        "--two-way ignores the patterns in each .shoalignore, which travels, and in\n"
         "DIRECTORY/.shoal-sync/ignore, which does not. The line :junk stands for temporary files and clutter.\n"
         "While a file of patterns is unusable, as in a legacy code page, no other file is synced.\n"
         "A deletion that --allow-empty has confirmed is not held on the other machines.\n\n"

@@ -14,23 +14,24 @@
 #include "cli/tree/list/ignore_text.h"
 #include "cli/tree/plan/own_names.h"
 #include "crypto/errors.h"
-#include "crypto/prefix.h"
 #include "node/system/libc.h"
-#include "node/system/paths.h"
 #include "node/system/system.h"
 
 #define OPEN_DIRECTORY (O_PATH | O_DIRECTORY | O_CLOEXEC)
 
-struct local_rules {
-    struct local_rules *next;
-    struct filter filter;
-    char directory[]; /* to which the patterns refer: "", or with a final slash */
+/* A path that raises a doubt, unless that line has an effect on a later one. */
+struct doubtful_path {
+    struct doubtful_path *next;
+    struct ignore_doubt doubt;
+    char path[];
 };
 
 struct shoal_tree {
     struct node_guard guard;
     bool obeys_ignore_files;
-    struct local_rules *rules;
+    struct ignore_set rules;
+    struct doubtful_path *doubtful; /* the first for each line */
+    char *misnamed;                 /* the first such file, or NULL */
     char root[];
 };
 
@@ -106,86 +107,82 @@ int shoal_check_local_directory(struct shoal *s, const char *directory) {
 
 /* ---- ignore files ------------------------------------------------------------------------------------------------ */
 
-/* The rules apply below the first `size` bytes of `directory`. */
-static int add_text(struct shoal_tree *tree, const char *directory, size_t size, const char *shown, char *text) {
-    struct filter_file_error refused;
-    struct local_rules *rules = calloc(1, sizeof(*rules) + size + sizeof("/"));
-    if (!rules) {
-        return fail_for_memory();
-    }
-    if (size > 0) {
-        *(char *)mempcpy(rules->directory, directory, size) = '/';
-    }
-    rules->filter.reads_as_windows = SYS_HAS_WINDOWS_PATHS;
-    rules->next = tree->rules;
-    tree->rules = rules;
-    if (!ignore_text_compile(text, &rules->filter, &refused)) {
-        return lib_set_error(ERR_INVALID, "%s:%zu: %s", shown, refused.line, refused.cause);
-    }
-    return 0;
-}
-
+/* Another user's two-way sync keeps its state private. */
 static int read_rules(struct shoal_tree *tree, const struct local_path *directory, int fd, const char *name) {
-    char shown[PATH_MAX + sizeof("/" IGNORE_OWN_PATH)];
-    struct text text;
-    int rc;
-    (void)snprintf(shown, sizeof(shown), "%s/%s", directory->whole, name);
-    const char *cause = ignore_text_read(fd, name, &text);
-    if (cause) {
-        rc = lib_set_error(ERR_INVALID, "%s: %s", shown, cause);
-    } else {
-        rc = add_text(tree, directory->relative, strlen(directory->relative), shown, text.bytes);
+    char path[PATH_MAX + sizeof("/" IGNORE_OWN_PATH)];
+    struct ignore_file *file;
+    (void)snprintf(path, sizeof(path), "%s%s%s", directory->relative, directory->relative[0] ? "/" : "", name);
+    const int error = ignore_text_read(&tree->rules, path, fd, name, &file);
+    if (error != 0 && (error != EACCES || ignore_is_rules_path(name))) {
+        return lib_set_error(ERR_INVALID, "%s/%s: %s", directory->whole, name, strerror(error));
     }
-    text_release(&text);
-    return rc;
-}
-
-/* Returns 0 or an errno. */
-static int look_for(int directory, const char *name) {
-    struct stat st;
-    return fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) == 0 ? 0 : errno;
+    return file && file->mistake ? lib_set_error(ERR_INVALID, "%s/%s%s", directory->whole, name, file->mistake) : 0;
 }
 
 static int enter_directory(struct shoal_tree *tree, const struct local_path *directory, int fd) {
     if (!tree->obeys_ignore_files) {
         return 0;
     }
-    if (look_for(fd, IGNORE_SHARED_PATH) != ENOENT) {
-        TRY(read_rules(tree, directory, fd, IGNORE_SHARED_PATH));
-    }
-    /* Another user's two-way sync keeps its state private. */
-    const int error = look_for(fd, IGNORE_OWN_PATH);
-    if (error == ENOENT || error == ENOTDIR || error == EACCES) {
-        return 0;
-    }
+    TRY(read_rules(tree, directory, fd, IGNORE_SHARED_PATH));
     return read_rules(tree, directory, fd, IGNORE_OWN_PATH);
 }
 
 int shoal_tree_add_rules(struct shoal_tree *tree, const char *path, const char *text, size_t size) {
-    struct text decoded;
-    int rc;
-    if (!tree || !path || (!text && size > 0)) {
-        return lib_set_error(ERR_INVALID, "shoal_tree_add_rules: an argument is NULL");
+    if (!tree || !path || (!text && size > 0) || !ignore_is_rules_path(path)) {
+        return lib_set_error(ERR_INVALID, "shoal_tree_add_rules: an argument is NULL, or the path has another name");
     }
-    const char *slash = strrchr(path, '/');
-    const char *cause = ignore_text_decode(text, size, &decoded);
-    if (cause) {
-        rc = lib_set_error(ERR_INVALID, "%s: %s", path, cause);
-    } else {
-        rc = add_text(tree, path, slash ? (size_t)(slash - path) : 0, path, decoded.bytes);
-    }
-    text_release(&decoded);
-    return rc;
+    const struct ignore_file *file =
+        ignore_text_add(&tree->rules, path, (struct ignore_content){text, size, NULL}, IGNORE_STORED);
+    return file->mistake ? lib_set_error(ERR_INVALID, "%s%s", path, file->mistake) : 0;
 }
 
-static bool is_ignored(const struct shoal_tree *tree, const char *path, bool is_directory) {
-    for (struct local_rules *rules = tree->rules; rules; rules = rules->next) {
-        const char *below = after_prefix(path, rules->directory);
-        if (below && filter_judge(&rules->filter, below, is_directory) != FILTER_TAKEN) {
-            return true;
+/* A later upload would store the paths that only the local version ignores. */
+static bool must_keep_rules(const struct shoal_tree *tree, const char *path) {
+    const struct ignore_file *offered = ignore_set_find(&tree->rules, path, IGNORE_STORED);
+    const struct ignore_file *own = ignore_set_find(&tree->rules, path, IGNORE_LOCAL);
+    return offered && (offered->mistake || (own && !ignore_file_covers(offered, own)));
+}
+
+static int note_doubt(struct shoal_tree *tree, const char *path, bool is_directory) {
+    struct ignore_doubt doubt;
+    if (!tree->misnamed && !is_directory && ignore_set_why_misnamed(&tree->rules, path)) {
+        tree->misnamed = strdup(path);
+        return tree->misnamed ? 0 : fail_for_memory();
+    }
+    if (path[0] == '\0' || !ignore_set_doubts(&tree->rules, path, is_directory, &doubt)) {
+        return 0;
+    }
+    for (const struct doubtful_path *known = tree->doubtful; known; known = known->next) {
+        if (known->doubt.file == doubt.file && known->doubt.line == doubt.line) {
+            return 0;
         }
     }
-    return false;
+    struct doubtful_path *doubtful = malloc(sizeof(*doubtful) + strlen(path) + 1);
+    if (!doubtful) {
+        return fail_for_memory();
+    }
+    *doubtful = (struct doubtful_path){tree->doubtful, doubt};
+    memcpy(doubtful->path, path, strlen(path) + 1);
+    tree->doubtful = doubtful;
+    return 0;
+}
+
+int shoal_tree_review(struct shoal_tree *tree) {
+    char message[IGNORE_MESSAGE_SIZE];
+    if (!tree) {
+        return lib_set_error(ERR_INVALID, "shoal_tree_review: the tree is NULL");
+    }
+    if (tree->misnamed) {
+        return lib_set_error(ERR_INVALID, "%s/%s: %s", tree->root, tree->misnamed,
+                             ignore_set_why_misnamed(&(const struct ignore_set){0}, tree->misnamed));
+    }
+    for (const struct doubtful_path *doubtful = tree->doubtful; doubtful; doubtful = doubtful->next) {
+        if (ignore_doubt_remains(&doubtful->doubt)) {
+            ignore_doubt_describe(&doubtful->doubt, doubtful->path, message);
+            return lib_set_error(ERR_INVALID, "%s/%s", tree->root, message);
+        }
+    }
+    return 0;
 }
 
 /* ---- paths ------------------------------------------------------------------------------------------------------- */
@@ -211,8 +208,9 @@ static int judge_directory(struct shoal_tree *tree, const struct local_path *pat
 
 static bool is_sync_state(const struct local_path *path) {
     char base[PATH_MAX + sizeof("/" TWO_WAY_BASE)];
+    struct stat st;
     (void)snprintf(base, sizeof(base), "%s/" TWO_WAY_BASE, path->whole);
-    return strcmp(sys_base_name(path->whole), TWO_WAY_HOME) == 0 && look_for(AT_FDCWD, base) == 0;
+    return strcmp(sys_base_name(path->whole), TWO_WAY_HOME) == 0 && lstat(base, &st) == 0;
 }
 
 static bool holds_secret(const struct local_path *path) {
@@ -226,7 +224,10 @@ int shoal_tree_judge(struct shoal_tree *tree, const char *path, bool is_director
         return lib_set_error(ERR_INVALID, "shoal_tree_judge: an argument is NULL");
     }
     TRY(locate(tree, path, &local));
-    if (is_ignored(tree, path, is_directory)) {
+    if (tree->obeys_ignore_files) {
+        TRY(note_doubt(tree, path, is_directory));
+    }
+    if (filter_judge(&tree->rules.head, path, is_directory) != FILTER_TAKEN || must_keep_rules(tree, path)) {
         *ret_verdict = SHOAL_TREE_IGNORED;
     } else if (is_sync_state(&local)) {
         *ret_verdict = SHOAL_TREE_SYNC_STATE;
@@ -249,6 +250,7 @@ int shoal_tree_open(struct shoal *s, const char *directory, bool obeys_ignore_fi
     }
     memcpy(tree->root, directory, strlen(directory));
     tree->obeys_ignore_files = obeys_ignore_files;
+    ignore_text_name_root(&tree->rules, directory);
     init_guard(s, &tree->guard);
 
     int rc = refuse_data_directory(&tree->guard, directory);
@@ -264,11 +266,15 @@ int shoal_tree_open(struct shoal *s, const char *directory, bool obeys_ignore_fi
 }
 
 void shoal_tree_close(struct shoal_tree *tree) {
-    while (tree && tree->rules) {
-        struct local_rules *rules = tree->rules;
-        tree->rules = rules->next;
-        filter_release(&rules->filter);
-        free(rules);
+    if (!tree) {
+        return;
     }
+    while (tree->doubtful) {
+        struct doubtful_path *doubtful = tree->doubtful;
+        tree->doubtful = doubtful->next;
+        free(doubtful);
+    }
+    ignore_set_release(&tree->rules);
+    free(tree->misnamed);
     free(tree);
 }

@@ -34,7 +34,12 @@ void shoal_tree_close(struct shoal_tree *tree);
 /* Judges a path below the directory, which need not exist. Judge each directory before its entries, and skip those
  * unless it is taken. That reads its .shoalignore, and gives SHOAL_ERR_INVALID if the file cannot be used. */
 int shoal_tree_judge(struct shoal_tree *tree, const char *path, bool is_directory, int *ret_verdict);
-/* For a download: adds the rules of a stored .shoalignore, which has this path in the tree. */
+/* For an upload, after all paths are judged. SHOAL_ERR_INVALID if a line or a file was evidently meant to ignore one of
+ * them, and does not. */
+int shoal_tree_review(struct shoal_tree *tree);
+/* For a download: adds the rules of a stored .shoalignore, which has this path in the tree. After SHOAL_ERR_INVALID for
+ * a mistake, its other lines apply. The file itself counts as ignored if it has one, or ignores less than the local
+ * one. */
 int shoal_tree_add_rules(struct shoal_tree *tree, const char *path, const char *text, size_t size);
 
 #ifdef __cplusplus

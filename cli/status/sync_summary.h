@@ -14,14 +14,15 @@
 #define SYNC_MACHINES_MAX 256 /* that are shown for one folder */
 
 /* X(constant, name, the text for one, the text that follows a number). The names are stored, and programs read them. */
-#define SYNC_PROBLEMS(X)                                                                 \
-    X(LOGIN, "login", "the swarm refuses the login", "refused logins")                   \
-    X(ERROR, "error", "the sync cannot run", "errors")                                   \
-    X(HOLD, "hold", "1 deletion is held back", "deletions are held back")                \
-    X(SPACE, "space", "1 file does not fit on the disk", "files do not fit on the disk") \
-    X(FAILURE, "failure", "1 file fails", "files fail")                                  \
-    X(CONFLICT, "conflict", "1 file is in conflict", "files are in conflict")            \
-    X(RENAME, "rename", "1 edited file was renamed elsewhere", "edited files were renamed elsewhere")
+#define SYNC_PROBLEMS(X)                                                                              \
+    X(LOGIN, "login", "the swarm refuses the login", "refused logins")                                \
+    X(ERROR, "error", "the sync cannot run", "errors")                                                \
+    X(HOLD, "hold", "1 deletion is held back", "deletions are held back")                             \
+    X(SPACE, "space", "1 file does not fit on the disk", "files do not fit on the disk")              \
+    X(FAILURE, "failure", "1 file fails", "files fail")                                               \
+    X(CONFLICT, "conflict", "1 file is in conflict", "files are in conflict")                         \
+    X(RENAME, "rename", "1 edited file was renamed elsewhere", "edited files were renamed elsewhere") \
+    X(RULES, "rules", "the ignore rules have 1 notice", "notices concern the ignore rules")
 
 #define SYNC_PROBLEM_CONSTANT(constant, name, one, many) SYNC_##constant,
 enum sync_problem { SYNC_PROBLEMS(SYNC_PROBLEM_CONSTANT) SYNC_PROBLEM_KINDS };

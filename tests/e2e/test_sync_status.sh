@@ -106,7 +106,7 @@ echo '*.o' >b/.shoal-sync/ignore
 echo object >b/build/main.o
 rmdir a/build
 agree_on_names
-shows "a deleted directory that stays needs attention" b '.problems.failure == 1 and .examples[0].path == "build"'
+shows "a deleted directory that stays needs no attention" b '.problems.failure == 0 and .ignored_files == 1'
 
 log_in_as reader --allow read
 expect 0 "a login that may only read still syncs" "$SHOAL" sync -s reader --two-way c "$folder"

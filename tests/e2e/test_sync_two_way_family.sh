@@ -174,14 +174,14 @@ echo :junk >a/.shoalignore
 fill c/build 3
 rm -r a/build b/build
 must sync --two-way a "$folder"
-wait_for 90 "and the shared ones" is_stored build/3
+wait_for 90 "and the shared ones" grep -qsx /build c/.shoal-sync/ignore
+rm c/.shoal-sync/ignore
+wait_for 90 "its user shares the directory" is_stored build/3
 stop c
 
 printf ':junk\n/../outside\n*.iso\n' >a/.shoalignore
 touch a/disk.iso
-must sync --two-way a "$folder"
-warns '.shoalignore:2 is not used'
-holds "a bad line ends the shared rules" is_not_stored disk.iso
+refused 1 '.shoalignore:2: it matches nothing' "a bad line stops its machine" shoal 1 sync --two-way a "$folder"
 echo /../outside >b/.shoal-sync/ignore
 refused 1 'ignore:1: it matches nothing' "a bad line of its own stops a machine" shoal 1 sync --two-way b "$folder"
 rm b/.shoal-sync/ignore
@@ -195,7 +195,7 @@ syncs "junk goes with its directory" 0 '.trashed == 3' b
 holds "the directory stays" [ ! -e b/Videos ]
 holds "junk is not in the trash" [ -n "$(find b/.shoal-sync/trash -name .DS_Store)" ]
 syncs "another ignored file keeps it" 0 '.trashed == 3' c
-warns 'c/Videos: it was deleted on another machine, but has ignored files here'
+warns 'c/Videos: it was deleted or renamed, but its ignored files stay'
 watcher c
 all_sync
 rm c/Videos/disk.iso
@@ -205,15 +205,10 @@ stop c
 echo /build/1 >b/.shoal-sync/ignore
 rm -r b/build
 must sync --two-way b "$folder"
-warns 'stays in the folder for its ignored files'
+warns 'its ignored files stay'
 holds "an ignored file is removed" is_stored build/1
-echo /build >b/.shoal-sync/ignore
 must sync --two-way b "$folder"
-holds "the first remedy does not help" [ ! -s "$work/stderr" ]
-echo /build/1 >b/.shoal-sync/ignore
-must rm -r -f "${folder}build/"
-must sync --two-way b "$folder"
-holds "the second remedy does not help" [ ! -s "$work/stderr" ]
+holds "the warning is repeated" [ ! -s "$work/stderr" ]
 
 begin plain/odd/
 fill a/Private 1

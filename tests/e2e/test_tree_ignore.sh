@@ -78,7 +78,7 @@ mkdir plain
 echo key >plain/tls.key
 must put -r src plain docs/both/
 holds 'the rules of one tree do not concern the next' has_stored docs/both/plain/tls.key
-ignores 3 'a two-way sync counts the files of the top rules' sync --two-way src docs/two-way/
+ignores 4 'so does a two-way sync' sync --two-way src docs/two-way/
 echo /b >src/.shoal-sync/ignore
 ignores 5 "the rules of a two-way sync's own machine count too" put -r src docs/own/
 
@@ -92,8 +92,9 @@ ignores 4 'cp -r obeys stored rules' cp -r "$folder" docs/copy/
 is 'cp -r' "$(stored docs/copy/)" "$shared"
 ignores 4 'so does sync --folders' sync --delete --folders "$folder" docs/folders/
 is 'sync --folders' "$(stored docs/folders/)" "$shared"
-ignores 4 'and mv -r' mv -r "$folder" docs/moved/
-is 'mv -r' "$(stored "$folder")" 'Private/diary Private/old/letter app/build/out app/tls.key'
+ignores 0 'mv -r keeps ignored files with their rules' mv -r "$folder" docs/moved/
+is 'mv -r' "$(stored docs/moved/)" "$(files src)"
+is 'the old folder' "$(stored "$folder")" ''
 
 begin back
 must sync src "$folder"
@@ -151,7 +152,11 @@ ignores 3 'UTF-16 with CRLF works' sync src "$folder"
 echo ../x >src/app/.shoalignore
 refused 1 'src/app/.shoalignore:1: ' 'a nested file is checked too' "$SHOAL" sync src "$folder"
 must sync --no-ignore src "$folder"
-refused 1 "${folder}app/.shoalignore:1: .*--no-ignore" 'so is a stored one' "$SHOAL" get -r "$folder" dst
+mkdir -p dst/app
+echo mine >dst/app/x
+must sync --back --delete --no-hold dst "$folder"
+holds 'a stored mistake is named' grep -q "${folder}app/.shoalignore:1: " stderr
+holds 'it stops only the deletions, and stays in the folder' test -e dst/app/main -a -e dst/app/x -a ! -e dst/app/.shoalignore
 ignores 0 'the remedy fetches the tree' get -r --no-ignore "$folder" dst
 echo /build >src/app/.shoalignore
 ignores 3 'a corrected file replaces the stored one' sync --delete src "$folder"
@@ -173,6 +178,8 @@ refused 1 "$misnamed" 'and a deletion' "$SHOAL" sync --back --delete --no-hold s
 is 'doubtful rules' "$(stored "$folder")" ''
 holds 'nothing is deleted' test -e src/Private/diary
 printf '%s\n' 'Private/' '*.key' '[A-C]' >src/.shoalignore
+refused 1 "$misnamed" 'also beside other rules' "$SHOAL" sync src "$folder"
+rm src/.shoalignore.txt
 echo upper >src/OTHER.KEY
 ignores 5 'a line with an effect or with brackets means its case' sync src "$folder"
 must get -r "$folder" dst

@@ -166,7 +166,7 @@ class Omissions(Local):
         self.assertEqual(found, {".shoalignore": "*.env", "a.env": "mine", "sub/a": ""})
         self.assertEqual(self.client.download_tree(self.name, self.top, ignore=False), 4)
 
-    def test_unusable_rules_stop_the_copy(self) -> None:
+    def test_unusable_rules_stop_only_an_upload(self) -> None:
         write(self.top / "in/a")
         for text, cause in (
             (b"ok\ncaf\xe9\n", "line 2 is not UTF-8"),
@@ -178,13 +178,30 @@ class Omissions(Local):
             write(self.top / "in/z/.shoalignore", text)
             self.assertRaisesRegex(shoal.InvalidError, cause, self.client.upload_tree, self.top / "in", self.name)
             self.client.put(f"{self.name}-bad/z/.shoalignore", text)
-            self.assertRaisesRegex(
-                shoal.InvalidError, cause, self.client.download_tree, f"{self.name}-bad", self.top / "out"
-            )
+            with self.assertWarnsRegex(RuntimeWarning, cause):
+                self.assertEqual(self.client.download_tree(f"{self.name}-bad", self.top / "out"), 0)
         shutil.rmtree(self.top / "in/z")
         (self.top / "in/.shoalignore").symlink_to("a")
         self.assertRaisesRegex(shoal.InvalidError, "symbolic link", self.client.upload_tree, self.top / "in", self.name)
-        self.assertEqual((self.client.exists(f"{self.name}/"), (self.top / "out").exists()), (False, False))
+        self.assertFalse(self.client.exists(f"{self.name}/"))
+
+    def test_rules_that_miss_their_path_stop_an_upload(self) -> None:
+        write(self.top / "Private/diary")
+        rules = write(self.top / ".shoalignore", "private/")
+        upload = self.client.upload_tree
+        self.assertRaisesRegex(shoal.InvalidError, ":1: it does not protect 'Private'", upload, self.top, self.name)
+        misnamed = rules.rename(self.top / ".shoalignore.txt")
+        self.assertRaisesRegex(shoal.InvalidError, "rename it to .shoalignore", upload, self.top, self.name)
+        misnamed.rename(rules)
+        write(self.top / "z/private/notes")
+        upload(self.top, self.name)
+        self.assertEqual(self.stored(f"{self.name}/"), {".shoalignore", "Private/diary"})
+
+    def test_a_download_takes_no_path_back_from_local_rules(self) -> None:
+        self.client.put(f"{self.name}/.shoalignore", "*.env\n!a.env\n")
+        rules = write(self.top / ".shoalignore", "*.env\n")
+        self.client.download_tree(self.name, self.top)
+        self.assertEqual(rules.read_text(), "*.env\n")
 
 
 class PlainText(Local):

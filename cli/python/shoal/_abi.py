@@ -783,5 +783,6 @@ FUNCTIONS: dict[str, list[Any]] = {
     "shoal_tree_open": [c_int, c_void_p, c_char_p, c_bool, POINTER(c_void_p)],
     "shoal_tree_close": [None, c_void_p],
     "shoal_tree_judge": [c_int, c_void_p, c_char_p, c_bool, POINTER(c_int)],
+    "shoal_tree_review": [c_int, c_void_p],
     "shoal_tree_add_rules": [c_int, c_void_p, c_char_p, c_char_p, c_size_t],
 }

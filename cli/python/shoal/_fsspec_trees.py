@@ -36,6 +36,7 @@ def select_uploads(handle: Handle, sources: Any, pairs: list[Pair]) -> list[Pair
                 path = _relative(local, root)
                 if path is not None and not tree.takes(path, is_directory=os.path.isdir(local)):
                     left_out.add(local)
+            tree.review()
     return [pair for pair in pairs if pair[0] not in left_out]
 
 

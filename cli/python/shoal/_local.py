@@ -71,7 +71,6 @@ class Tree:
         self._root, self._ignores, self._lib = os.fspath(root), ignore, handle.lib
         self._pointer = ctypes.c_void_p()
         self._directories = {"": _abi.TREE_TAKEN}
-        self._stored_rules: dict[str, bytes] = {}
         _check(handle.call("shoal_tree_open", _encode(root), ignore, self._pointer))
 
     def __enter__(self) -> Self:
@@ -96,26 +95,25 @@ class Tree:
     def takes(self, path: str, *, is_directory: bool) -> bool:
         return self._judge(path, is_directory) == _abi.TREE_TAKEN
 
+    def review(self) -> None:
+        """Ends the scan of an upload. It fails if a rule was evidently meant for a path that is taken."""
+        _check(self._lib.shoal_tree_review(self._pointer))
+
     def select_downloads(self, paths: dict[str, bool], fetch: Callable[[str], bytes]) -> set[str]:
         """Returns the paths to write. `paths` tells for each whether it is a directory; `fetch` reads a stored one."""
         rules = [path for path, is_directory in paths.items() if not is_directory and self._is_rules(path)]
         for path in sorted(rules, key=len):  # The rules of a directory may exclude those below it.
             if self.takes(posixpath.dirname(path), is_directory=True):
-                text = self._stored_rules[path] = fetch(path)
-                _check(self._lib.shoal_tree_add_rules(self._pointer, _encode(path), text, len(text)))
+                text = fetch(path)
+                try:
+                    _check(self._lib.shoal_tree_add_rules(self._pointer, _encode(path), text, len(text)))
+                except InvalidError as mistake:  # It was made on another machine.
+                    warnings.warn(f"{mistake}: left out", RuntimeWarning, stacklevel=1)
 
         verdicts = {path: self._judge(path, is_directory) for path, is_directory in paths.items()}
         if _abi.TREE_NODE in verdicts.values():
             raise InvalidError(f"the copy would write into a node's data directory in {self._root}; choose another one")
-        return {path for path, verdict in verdicts.items() if verdict == _abi.TREE_TAKEN and not self._weakens(path)}
+        return {path for path, verdict in verdicts.items() if verdict == _abi.TREE_TAKEN}
 
     def _is_rules(self, path: str) -> bool:
         return self._ignores and posixpath.basename(path) == IGNORE_FILE
-
-    def _weakens(self, path: str) -> bool:
-        """Whether stored rules would replace local ones with further lines, which keep files out of later uploads."""
-        local = os.path.join(self._root, path)
-        if path not in self._stored_rules or not os.path.isfile(local):
-            return False
-        with open(local, "rb") as file:
-            return not set(file.read().splitlines()) <= set(self._stored_rules[path].splitlines())

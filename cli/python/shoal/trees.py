@@ -51,7 +51,9 @@ class Trees(Files):
 
         def scan() -> list[tuple[str, Path]]:  # It owns the rules, because it outlasts a cancelled coroutine.
             with _local.Tree(self._handle, directory, ignore=ignore) as tree:
-                return sorted((folder + relative, path) for path, relative in _scan(tree, Path(directory), ""))
+                found = sorted((folder + relative, path) for path, relative in _scan(tree, Path(directory), ""))
+                tree.review()
+                return found
 
         entries = self._handle.offload(scan)
         for name, path in entries:

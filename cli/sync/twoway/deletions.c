@@ -266,12 +266,12 @@ static bool must_await_bulk(const struct judgement *j, const struct key_set *bus
     return left == 0 || (options->holds && takes_most(j, j->counted_losses + j->early, left));
 }
 
-static void hold(struct judgement *j, struct merge_item *item) {
+void merge_hold(struct merge *m, struct merge_item *item) {
     struct agreed_row row;
-    CHECK(rows_get(j->merge->base, item->key, item_entry(item)->path, &row));
+    CHECK(rows_get(m->base, item->key, item_entry(item)->path, &row));
     row.is_held = true;
-    rows_put(j->merge->base, item_path(item), &row);
-    j->merge->is_holding[step_target(item->step)] = true;
+    rows_put(m->base, item_path(item), &row);
+    m->is_holding[step_target(item->step)] = true;
     item->step = STEP_HOLD;
 }
 
@@ -305,7 +305,7 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
         keep_crossed_files(j);
     }
     for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
-        d->item->is_moved = d->is_moved && j->step == STEP_TRASH;
+        d->item->is_moved = d->is_moved;
         if (is_early(j, d, busy_sizes)) {
             d->item->step = STEP_WAIT;
             j->left++;
@@ -346,7 +346,7 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
         if (waits) {
             d->item->step = STEP_WAIT;
         } else {
-            hold(j, d->item);
+            merge_hold(m, d->item);
         }
     }
 }
@@ -411,7 +411,7 @@ static uint64_t key_of_deletion(const struct merge *m, const struct merge_item *
 void merge_confirm_moves(struct merge *m, arrival_test *has_arrived, void *ctx) {
     struct move_search s = {.has_arrived = has_arrived, .ctx = ctx};
     for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
-        item->is_moved &= is_deletion(item) && item_entry(item)->size > 0;
+        item->is_moved &= is_deletion(item) && item->step == STEP_TRASH && item_entry(item)->size > 0;
         if (is_deletion(item)) {
             key_set_add(&s.doomed, item->key);
         }

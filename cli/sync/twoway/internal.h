@@ -13,6 +13,7 @@
 #define HOME_TRASH "trash"
 /* In the folder. Its name is clutter, so that no release takes it for the last file of a source. */
 #define CONFIRMED_PATH TWO_WAY_HOME "/._confirmed-1"
+#define TWO_WAY_OWN_NAMES 2 /* the first rules of the options */
 #define SLOT_NAME_SIZE 64
 #define BACKGROUND_PASSES_MAX 4
 
@@ -21,16 +22,13 @@ struct two_way_counts {
     uint64_t unchanged, held, skipped, failed, passes;
 };
 
-enum rule_file { RULES_OWN, RULES_SHARED, RULES_STORED, RULES_CONFLICTING, RULE_FILES };
-
 struct ignore_state {
-    struct buf texts[RULE_FILES];
-    int shared_error;           /* why the shared file is not read, although it exists */
-    struct ignore_rules *rules; /* compiled from the texts with this fingerprint; NULL before the first pass */
-    uint64_t fingerprint;
+    struct ignore_set rules;    /* A pass in the background uses them only with the mutex. */
+    bool needs_whole;           /* no whole listing has found them usable since their last change */
     uint64_t marked_generation; /* of the base whose rows have the marks for those rules */
-    uint64_t stored_stamp, polled_stamp;
-    struct key_set kept; /* the deleted directories that ignored files keep, so that their marks matter */
+    uint64_t polled_stamp;
+    struct key_set kept;       /* the deleted directories that ignored files keep, so that their marks matter */
+    struct tree_entries paths; /* the ignored local ones, unsorted and without their content */
 };
 
 struct failed_files {
@@ -91,7 +89,6 @@ struct two_way_pass {
     struct tree_scope scope;
     /* The executors of cli/tree see the same two listings as a store and as a restore. */
     struct tree_options up_options, down_options;
-    struct ignore_rules *rules; /* They own the filter of those options. */
     struct transfer up, down;
     struct reuse_index reusable;
     struct tree_storing *storing; /* during store_put */
@@ -128,16 +125,21 @@ int home_lock_watcher(struct two_way *sync);
 int ignore_begin(struct two_way_pass *pass);  /* gives it the rules of the local files, and marks the ignored rows */
 int ignore_list(struct two_way_pass *pass);   /* read_listings, until the rules that they reveal are its own */
 int ignore_review(struct two_way_pass *pass); /* After other rules, the pass no longer has its own base. */
-/* While a shared file is unusable, only corrections travel. These follow the listings, each plan and the last step. */
-void ignore_defer_files(struct two_way_pass *pass);
-void ignore_withhold_mistakes(struct two_way_pass *pass);
-int ignore_report_mistake(const struct two_way_pass *pass);
-void ignore_find_junk(struct two_way_pass *pass);
+int ignore_check_items(struct two_way_pass *pass);      /* for mistakes in the rules */
+void ignore_note_paths(struct two_way_pass *pass);      /* the ignored ones, and the junk among them */
 void ignore_note_kept(const struct two_way_pass *pass); /* after its last plan */
 bool ignore_covers_mark(struct two_way *sync, const char *path);
 bool ignore_poll(struct two_way *sync); /* whether this machine's file has changed since the last call */
-void ignore_drop(struct ignore_rules *rules);
-void ignore_release(struct ignore_state *state);
+
+/* private.c. The first two save the rules at `path` before a step replaces them, and return an errno. */
+int private_save_former(const struct two_way *sync, const char *path, const struct buf *bytes);
+int private_save_local(const struct two_way *sync, int directory, const char *name, const char *path);
+int private_upgrade(struct two_way_pass *pass);
+int private_read_former(struct two_way_pass *pass);
+int private_keep(struct two_way_pass *pass); /* after the listings: adds the uncovered paths to the own rules */
+bool private_is_shared(const struct two_way_pass *pass, struct row_path path);
+void private_note_ignored(struct two_way *sync, const char *path);
+void private_hold_hidden(struct two_way_pass *pass); /* after merge_judge */
 
 /* confirm.c */
 int confirm_load(struct two_way_pass *pass);   /* into `confirmed` */
@@ -201,6 +203,7 @@ bool read_is_as_listed(const struct two_way_pass *pass, const struct merge_item 
 void local_name_slot(const struct merge_item *item, char out[SLOT_NAME_SIZE]);
 /* Returns whether the local path is as listed, and may be replaced now. */
 bool local_check(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name);
+void local_check_conflict_names(struct two_way_pass *pass); /* before the steps, with the mutex */
 void local_install(const struct two_way_pass *pass, struct merge_item *item, const char *slot);
 void local_apply(const struct two_way_pass *pass, struct merge_item *item);  /* any step that needs no download */
 bool local_rename(const struct two_way_pass *pass, struct merge_item *item); /* from its source */

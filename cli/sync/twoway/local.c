@@ -131,6 +131,10 @@ static bool digest_slot(const struct two_way *sync, const char *slot, struct dig
 static bool bring_back(const struct two_way *sync, const char *slot, const char *path) {
     struct digest digest = {0};
     const char *name;
+    errno = private_save_local(sync, sync->swap, slot, path);
+    if (errno != 0) {
+        return false;
+    }
     if (digest_slot(sync, slot, &digest) && clutter_is_name(sys_base_name(path))) {
         return trash_take(sync, sync->swap, slot, path);
     }
@@ -212,25 +216,37 @@ static void fail_to_create(const struct two_way_pass *pass, struct merge_item *i
 }
 
 /* The stored file is removed once it has arrived under its conflict name, so that name must travel. */
-static bool check_conflict_name(const struct two_way_pass *pass, struct merge_item *item) {
+static void check_conflict_name(const struct two_way_pass *pass, struct merge_item *item) {
     const struct tree_entry *stored = item->entry[SIDE_STORED];
     const char *own = sys_base_name(stored->path);
     struct filter filter = pass->up_options.filter;
     char name[NAME_MAX + 1], path[PATH_MAX];
+    filter.next = &pass->sync->ignore.rules.head;
     conflict_name(own, &(const struct conflict_naming){pass->sync->host, stored->digest, 0, NAME_MAX}, name);
     (void)snprintf(path, sizeof(path), "%.*s%s", (int)(own - stored->path), stored->path, name);
     if (filter_judge(&filter, path, false) != FILTER_TAKEN) {
         item->state = ITEM_FAILED;
         item->cause = "a directory has this name here, and a conflict copy would be left out; rename one of the two";
     }
-    return item->state == ITEM_OPEN;
+}
+
+void local_check_conflict_names(struct two_way_pass *pass) {
+    EACH_ITEM(item, pass) {
+        if (item->state == ITEM_OPEN && item->step == STEP_FETCH_ASIDE) {
+            check_conflict_name(pass, item);
+        }
+    }
 }
 
 bool local_check(const struct two_way_pass *pass, struct merge_item *item, int parent, const char *name) {
     const struct tree_entry *local = item->entry[SIDE_LOCAL];
     struct stat st;
     if (item->step == STEP_FETCH_ASIDE) {
-        return check_conflict_name(pass, item);
+        return true;
+    }
+    const int error = local ? private_save_local(pass->sync, parent, name, local->path) : 0;
+    if (error != 0) {
+        return item_fail(item, error) == CLI_DONE;
     }
     if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return (!local && errno == ENOENT) || item_fail(item, errno) == CLI_DONE;

@@ -308,17 +308,6 @@ static enum merge_step step_for_directory(const struct merge *m, const struct me
     return stored ? STEP_REMOVE : STEP_TRASH;
 }
 
-static const char *why_it_stays(const struct merge_item *directory) {
-    if (directory->step != STEP_NONE || directory->is_passive || !directory->has_ignored) {
-        return NULL;
-    }
-    if (directory->entry[SIDE_LOCAL]) {
-        return "it was deleted on another machine, but has ignored files here; move or delete them";
-    }
-    return "it was deleted here, but stays in the folder for its ignored files; ignore it too, or delete it with "
-           "'shoal rm -r FOLDER/PATH'";
-}
-
 static void plan_directory(struct merge *m, struct merge_item *item) {
     struct agreed_row row;
     settle_directory(m, item);
@@ -326,7 +315,6 @@ static void plan_directory(struct merge *m, struct merge_item *item) {
     choose_mode(item, has_row ? &row : NULL);
     item->step = step_for_directory(m, item, has_row ? &row : NULL);
     keep_private(item);
-    item->cause = has_row ? why_it_stays(item) : NULL;
     if (item->step == STEP_HOLD && !item->has_content) {
         row.is_held = true;
         rows_put(m->base, item_path(item), &row);

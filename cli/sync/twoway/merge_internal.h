@@ -194,7 +194,9 @@ void merge_keep_saves(struct merge *m); /* defers all files but those that only 
 /* ---- unseen.c ---- */
 
 void unseen_mark_copy(struct sync_base *base);
-void unseen_mark_excluded(struct sync_base *base, struct filter *filter);
+/* The visitor gets one of the newly marked files that a .shoalignore covers, and their number. */
+typedef void covered_visitor(void *ctx, const char *path, uint64_t count);
+void unseen_mark_excluded(struct sync_base *base, struct filter *filter, covered_visitor *visit, void *ctx);
 void unseen_mark_hidden(struct sync_base *base, const struct tree_entries *local);
 
 /* ---- merge.c ---- */
@@ -222,6 +224,8 @@ bool merge_date_failures(struct merge *m, bool is_whole, uint64_t wall_ms);
  * `busy_sizes` are those of the files that the background has yet to copy. */
 void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_set *busy_sizes, uint64_t now_ms);
 
+void merge_hold(struct merge *m, struct merge_item *item); /* one deletion */
+
 /* Returns whether the local file of this row is as the row has it, and has just arrived. */
 typedef bool arrival_test(void *ctx, const char *path, const struct agreed_row *row);
 /* Follows merge_judge, and leaves `is_moved` only to the files whose new path passes the test. */
@@ -235,6 +239,16 @@ void moves_defer_halves(struct merge *m);
 /* Before merge_record: visits each file that has returned to its old path with an edit. */
 typedef void missed_edit_visitor(void *ctx, const char *path, const char *new_path);
 void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, void *ctx);
+/* Sets `is_kept` in the local entries that the filter has ignored until a directory above them was renamed. */
+typedef bool absence_test(void *ctx, const char *path);
+void moves_find_uncovered(struct sync_base *base, struct tree_entries *listings[SIDES], struct filter *filter,
+                          absence_test *is_gone, void *ctx);
+/* After merge_judge. The second holds the removals of the files that `local` has at an ignored path, and returns one of
+ * those entries or NULL. The first tells whether it may find any. */
+typedef bool content_test(void *ctx, const struct tree_entry *file, const struct digest *digest);
+bool moves_may_hide(const struct merge *m);
+const struct tree_entry *moves_hold_hidden(struct merge *m, const struct tree_entries *local, struct filter *filter,
+                                           content_test *has_content, void *ctx);
 
 /* ---- confirmed.c ---- */
 

@@ -1,14 +1,18 @@
 /* The notices of a directory are rows of its base, so that all processes share them, and a full disk loses none.
  *
- *   whether the new path has arrived (1 byte) | path | 0 | new path | 0 */
+ *   whether the new path has arrived (1 byte) | path | 0 | new path | 0
+ *   about ignore rules: its time (8 bytes; 0 for a mere warning) | path | 0 | text | 0 */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "cli/sync/twoway/status_internal.h"
+#include "node/system/system.h"
 
 #define NOTICE_SIZE (1 + 2 * PATH_MAX)
 #define NOTICES_MAX 1000
+#define RULE_NOTICE_MS 86400000
 
 struct notice_visit {
     struct two_way *sync;
@@ -70,4 +74,72 @@ void notice_each(struct two_way *sync, notice_visitor *visit, void *ctx) {
         base_each(&sync->base, BASE_NOTICE, visit_row, &(struct notice_visit){sync, visit, ctx});
         (void)home_save(sync);
     }
+}
+
+/* ---- ignore rules ------------------------------------------------------------------------------------------------ */
+
+static void put_rule_notice(struct two_way *sync, const char *path, const char *text, uint64_t time_ms) {
+    uint8_t row[sizeof(time_ms) + PATH_MAX + SYNC_TEXT_SIZE];
+    const uint64_t key = base_path_key(path) ^ base_path_key(text);
+    const size_t size = sizeof(time_ms) + strlen(path) + strlen(text) + 2;
+    if (size <= sizeof(row) && !base_has(&sync->base, BASE_RULE_NOTICE, key)) {
+        cli_warning("%s/%s: %s", sync->params.directory->root, path, text);
+        put_u64(row, time_ms);
+        (void)snprintf((char *)row + sizeof(time_ms), size - sizeof(time_ms), "%s%c%s", path, '\0', text);
+        base_put(&sync->base, BASE_RULE_NOTICE, key, row, size);
+    }
+}
+
+void notice_rules(struct two_way *sync, const char *path, const char *text) {
+    put_rule_notice(sync, path, text, sys_wall_ms());
+}
+
+void notice_covered(void *sync, const char *path, uint64_t count) {
+    char text[SYNC_TEXT_SIZE];
+    (void)snprintf(text, sizeof(text),
+                   "new rules ignore %" PRIu64 " shared file%s, such as this one; edits no longer travel", count,
+                   count == 1 ? "" : "s");
+    notice_rules(sync, path, text);
+}
+
+void notice_kept(struct two_way *sync, const char *path) {
+    put_rule_notice(sync, path, "it was deleted or renamed, but its ignored files stay where they are", 0);
+}
+
+struct rule_notices {
+    struct two_way *sync;
+    struct sync_problems *problems;
+    uint64_t hash;
+};
+
+/* A warning is remembered while its directory has a row. A notice ends with the rule that it is about. */
+static void list_rule_notice(void *ctx, uint64_t key, const uint8_t *value, size_t size) {
+    struct rule_notices *n = ctx;
+    const char *path = (const char *)value + sizeof(uint64_t);
+    if (size <= sizeof(uint64_t) || value[size - 1] != '\0' || sizeof(uint64_t) + strlen(path) + 1 == size) {
+        return;
+    }
+    const bool applies = path[0] == '\0' ? ignore_set_find(&n->sync->ignore.rules, NULL, IGNORE_FORMER) != NULL
+                                         : filter_judge(&n->sync->ignore.rules.head, path, true) != FILTER_TAKEN;
+    const bool is_warning = get_u64(value) == 0;
+    if (is_warning ? !base_has(&n->sync->base, BASE_AGREED, rows_key((struct row_path){path, true})) : !applies) {
+        base_drop(&n->sync->base, BASE_RULE_NOTICE, key);
+    } else if (get_u64(value) + RULE_NOTICE_MS > sys_wall_ms() && !is_warning) {
+        sync_problems_add(n->problems, path, path + strlen(path) + 1);
+        n->hash ^= key;
+    }
+}
+
+uint64_t notice_list_rules(struct two_way *sync, struct sync_problems *out) {
+    struct rule_notices n = {sync, out, 0};
+    base_each(&sync->base, BASE_RULE_NOTICE, list_rule_notice, &n);
+    EACH_IGNORE_FILE(file, &sync->ignore.rules) {
+        if (file->mistake && file->holders != IGNORE_FORMER &&
+            filter_descends(&sync->ignore.rules.head, file->directory)) {
+            sync_problems_add(out, file->path, file->mistake + strspn(file->mistake, ": "));
+            n.hash ^= get_u64(file->digest.bytes);
+        }
+    }
+    (void)home_save(sync);
+    return n.hash;
 }

@@ -68,7 +68,6 @@ void pass_free(struct two_way_pass *pass) {
     pass->up.source_side.root = -1;
     transfer_release(&pass->up);
     scope_release(&pass->scope);
-    ignore_drop(pass->rules);
     key_set_clear(&pass->claimed);
     key_set_clear(&pass->claimed_sizes);
     free(pass);
@@ -81,6 +80,7 @@ static bool is_needless(const struct tree_entry *entry) {
 /* A rival for a directory's name can obstruct it, a conflict copy can save another, and the content of a larger file
  * can be reused. */
 void pass_shrink(struct two_way_pass *pass) {
+    pass->up_options.filter.next = pass->down_options.filter.next = NULL; /* Other passes change the rules. */
     EACH_ITEM(item, pass) {
         const bool is_rival = item + 1 != merge_end(&pass->merge) && item[1].key == (item->key ^ 1);
         const bool is_copy = conflict_is_name(sys_base_name(item_entry(item)->path));
@@ -250,9 +250,9 @@ int pass_begin(struct two_way_pass *pass) {
     }
     pass->has_steps = sync->root < 0;
     share_listings(pass);
+    TRY(ignore_check_items(pass));
     prepare_items(pass);
-    ignore_defer_files(pass);
-    ignore_find_junk(pass);
+    ignore_note_paths(pass);
     merge_mark_heirs(&pass->merge, &sync->heirs);
     pass->generation = sync->generation;
     if (!pass->up.is_partial || !merge_is_quiet(&pass->merge)) {
@@ -371,6 +371,7 @@ static void record(struct two_way_pass *pass, bool has_bookmark) {
 
 static int run_steps(struct two_way_pass *pass, bool deletes) {
     bool has_puts = false;
+    local_check_conflict_names(pass);
     space_plan(pass);
     merge_write_intents(&pass->merge, deletes);
     TRY(home_save(pass->sync));
@@ -406,7 +407,6 @@ static int run_batch(struct two_way_pass *pass) {
         return CLI_FAILED;
     }
     merge_plan_files(&pass->merge);
-    ignore_withhold_mistakes(pass);
     merge_plan_directories(&pass->merge);
     return pass->sync->params.options->dry_run ? CLI_DONE : run_steps(pass, false);
 }
@@ -480,6 +480,7 @@ static void judge_deletions(struct two_way_pass *pass) {
     merge_plan_directories(&pass->merge); /* The steps may have found further obstacles. */
     merge_judge(&pass->merge, sync->memory, &busy_sizes, sys_boot_ms());
     key_set_clear(&busy_sizes);
+    private_hold_hidden(pass);
     merge_plan_directories(&pass->merge);
 }
 
@@ -527,7 +528,7 @@ int pass_run_deletions(struct two_way_pass *pass) {
         TRY(ignore_review(pass));
     }
     confirm_retry(pass);
-    TRY(ignore_report_mistake(pass));
+    ignore_note_kept(pass);
     return home_note_allow_empty(pass->sync);
 }
 

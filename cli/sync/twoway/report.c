@@ -160,7 +160,8 @@ void report_problems(struct two_way_pass *pass) {
 /* ---- the summary ------------------------------------------------------------------------------------------------- */
 
 bool report_is_conflict(const struct merge_item *item) {
-    const bool stays = item->state != ITEM_LEFT_OUT && !step_deletes(item->step);
+    const bool stays =
+        item->state == ITEM_LEFT_OUT ? item->is_ignored && item->entry[SIDE_LOCAL] : !step_deletes(item->step);
     return stays && conflict_is_name(sys_base_name(item_entry(item)->path));
 }
 

@@ -180,8 +180,7 @@ static bool judge(const struct two_way_pass *pass, const struct merge_item *item
     const bool is_open = item->state == ITEM_OPEN;
     *ret_detail = NULL;
     const bool has_failed = item->state == ITEM_FAILED || item->state == ITEM_FORBIDDEN || item->state == ITEM_BUSY;
-    const bool is_kept_by_ignored_files = is_open && item->cause;
-    if (has_failed || is_kept_by_ignored_files) {
+    if (has_failed) {
         *ret_kind = item->lacks_space ? SYNC_SPACE : SYNC_FAILURE;
         *ret_detail = report_cause(pass, item);
         return true;
@@ -244,8 +243,7 @@ void status_note_problems(struct two_way_pass *pass) {
     }
     struct sync_status *status = lock(pass->sync);
     HASH_ITER(hh, status->troubles, trouble, next) {
-        const bool is_named = entries_find(&pass->scope.paths, trouble->path, true) != NULL;
-        trouble->is_over = !pass->is_background && (is_named || scope_covers(&pass->scope, trouble->path));
+        trouble->is_over = !pass->is_background && scope_includes(&pass->scope, trouble->path);
     }
     EACH_ITEM(item, pass) {
         if (!pass->is_background || key_set_has(&pass->claimed, item->key)) {
@@ -324,6 +322,7 @@ static void count_problems(struct two_way *sync) {
         status->news.paths ^= trouble->kind == SYNC_CONFLICT ? trouble->key : 0;
     }
     notice_each(sync, count_notice, &status->news);
+    status->news.paths ^= notice_list_rules(sync, &problems[SYNC_RULES]);
 }
 
 static bool has_left_nothing(const struct two_way_pass *pass) {

@@ -35,6 +35,11 @@ bool status_read(const char *directory, struct sync_summary *out); /* from its f
 missed_edit_visitor notice_rename; /* takes the sync */
 typedef void notice_visitor(void *ctx, const char *path, const char *new_path);
 void notice_each(struct two_way *sync, notice_visitor *visit, void *ctx); /* between home_enter and home_leave */
+/* The notices about ignore rules. Each prints its warning once. They last for a day, or while a rule has a mistake. */
+void notice_rules(struct two_way *sync, const char *path, const char *text);
+covered_visitor notice_covered;                                              /* takes the sync */
+void notice_kept(struct two_way *sync, const char *path);                    /* only a warning */
+uint64_t notice_list_rules(struct two_way *sync, struct sync_problems *out); /* returns their hash */
 
 /* report.c */
 const char *report_cause(const struct two_way_pass *pass, const struct merge_item *item); /* or NULL */

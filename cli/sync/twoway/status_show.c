@@ -5,6 +5,7 @@
 
 #include "cli/term/format.h"
 #include "cli/term/shell_text.h"
+#include "cli/tree/copy/ignore_files.h"
 #include "cli/tree/disk/secret_file.h"
 #include "cli/tree/list/scan.h"
 #include "cli/sync/twoway/status_internal.h"
@@ -27,8 +28,8 @@ static bool is_synced_file(const struct directory_status *s, const struct tree_e
     return is_file && filter_judge(&s->pass->up_options.filter, entry->path, false) == FILTER_TAKEN;
 }
 
-static bool is_conflict_copy(const struct directory_status *s, const struct tree_entry *entry) {
-    return is_synced_file(s, entry) && conflict_is_name(sys_base_name(entry->path));
+static bool is_conflict_copy(const struct tree_entry *entry) {
+    return !entry->is_directory && conflict_is_name(sys_base_name(entry->path));
 }
 
 static bool is_outgoing(const struct two_way *sync, const struct tree_entry *entry) {
@@ -70,9 +71,11 @@ static void compare_with_base(struct directory_status *s) {
     sync_problems_clear(conflicts);
     sync_problems_clear(renames);
     notice_each(sync, add_notice, renames);
+    sync_problems_clear(&s->summary.problems[SYNC_RULES]);
+    (void)notice_list_rules(sync, &s->summary.problems[SYNC_RULES]);
     for (size_t i = 0; i < s->local->count; i++) {
         const struct tree_entry *entry = s->local->all[i];
-        if (is_conflict_copy(s, entry)) {
+        if (is_conflict_copy(entry)) {
             sync_problems_add(conflicts, entry->path, "");
         }
         if (is_synced_file(s, entry) && is_outgoing(sync, entry)) {
@@ -103,6 +106,9 @@ static int list_directory(struct two_way_pass *pass) {
                                           .one_file_system = true,
                                           .interrupt_fd = -1},
               &pass->scope, &up->source);
+    TRY(ignore_review(pass));
+    up->source_side.root = pass->sync->root;
+    up->ignored = ignore_files_count(up, &pass->sync->params.options->filter, &(const struct tree_entries){0});
     const struct tree_entry *root = up->source.all[0];
     return root->state == ENTRY_PRESENT ? CLI_DONE : transfer_error(up, up->from, "", transfer_state_text(root));
 }
@@ -171,6 +177,9 @@ static void print_text(const struct directory_status *s) {
     putchar('\n');
     print_files("to fetch", summary->incoming_files, summary->incoming_bytes);
     putchar('\n');
+    if (s->pass->up.ignored > 0) {
+        printf("%-14s%" PRIu64 " file%s\n", "ignored", s->pass->up.ignored, s->pass->up.ignored == 1 ? "" : "s");
+    }
     for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
         if (summary->problems[kind].count > 0) {
             print_problems(kind, &summary->problems[kind]);
@@ -188,7 +197,7 @@ static void print_json(const struct directory_status *s) {
     JSON_PUT(&json, json_text("folder", s->pass->up.to), json_bool("offline", summary->is_offline),
              json_uint("pending_bytes", s->outgoing_bytes + summary->incoming_bytes),
              json_uint("store_files", s->outgoing_files), json_uint("store_bytes", s->outgoing_bytes),
-             json_uint("remove_files", s->deletions));
+             json_uint("remove_files", s->deletions), json_uint("ignored_files", s->pass->up.ignored));
     sync_summary_put_json(&json, summary);
     json_open_array(&json, "examples");
     for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
@@ -201,7 +210,7 @@ static void print_json(const struct directory_status *s) {
     json_close(&json);
     json_open_array(&json, "conflicts");
     for (size_t i = 0; i < s->local->count; i++) {
-        if (is_conflict_copy(s, s->local->all[i]) && name_escape(s->local->all[i]->path, text, sizeof(text))) {
+        if (is_conflict_copy(s->local->all[i]) && name_escape(s->local->all[i]->path, text, sizeof(text))) {
             JSON_PUT(&json, json_text(NULL, text));
         }
     }

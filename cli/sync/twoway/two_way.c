@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cli/sync/twoway/status_internal.h"
+#include "cli/tree/list/ignore_text.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
@@ -24,7 +25,7 @@
 
 /* These rules come first, so that no --include takes the names back. */
 static int exclude_own_names(struct filter *filter) {
-    static const char *const patterns[] = {TWO_WAY_HOME, PARTIAL_START "*"};
+    static const char *const patterns[TWO_WAY_OWN_NAMES] = {TWO_WAY_HOME, PARTIAL_START "*"};
     for (size_t i = 0; i < COUNT_OF(patterns); i++) {
         if (filter_add(filter, FILTER_EXCLUDE, patterns[i], NULL) != 0) {
             cli_error("sync: --two-way allows at most %d patterns", FILTER_RULES_MAX - 2);
@@ -56,6 +57,8 @@ int two_way_open(const struct two_way_params *params, struct two_way **ret_sync)
                   errno == ENOENT ? "its parent directory does not exist; create that first" : strerror(errno));
         return CLI_FAILED;
     }
+    sync->ignore.rules.spares_rules = true;
+    ignore_text_name_root(&sync->ignore.rules, root);
     status_open(sync);
     if (!params->watches) {
         return CLI_DONE;
@@ -74,7 +77,9 @@ void two_way_close(struct two_way *sync) {
     background_release(&sync->background);
     key_set_clear(&sync->heirs);
     key_set_clear(&sync->confirmed.keys);
-    ignore_release(&sync->ignore);
+    ignore_set_release(&sync->ignore.rules);
+    key_set_clear(&sync->ignore.kept);
+    entries_release(&sync->ignore.paths);
     sys_close(sync->watcher_lock);
     CHECK(pthread_mutex_destroy(&sync->mutex) == 0);
     free(sync);
@@ -280,7 +285,6 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     }
     if (exit_code == CLI_DONE) {
         report_problems(pass);
-        ignore_note_kept(pass);
         has_failed = schedule_rest(pass, has_bulk || background_is_busy(sync));
     } else {
         fail_paths(hooks);
@@ -293,6 +297,7 @@ static int run_watcher_pass(struct two_way_pass *pass, struct tree_pass *hooks, 
     hooks->counts.copied += pass->counts.stored + pass->counts.fetched;
     hooks->counts.bytes += pass->counts.size;
     hooks->counts.removed = pass->counts.removed + pass->counts.trashed;
+    hooks->counts.ignored = pass->up.ignored;
     hooks->counts.failed = pass->counts.failed;
     outlook->rename_wait_ms = rename_wait_ms(pass);
     outlook->pause_ms = has_bulk && pass->merge.count >= CROWD_ITEMS ? CROWD_PAUSE_MS : 0;

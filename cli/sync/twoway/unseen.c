@@ -5,11 +5,19 @@
 #include <string.h>
 
 #include "cli/sync/twoway/merge_internal.h"
+#include "cli/tree/plan/ignore_set.h"
+#include "node/base/clutter.h"
+
+struct covered_files {
+    uint64_t count;
+    char example[PATH_MAX];
+};
 
 struct row_marking {
     struct sync_base *base;
     struct filter *filter;
     const struct tree_entries *hidden; /* each as a directory, whatever its type */
+    struct covered_files *covered;
 };
 
 static void visit_rows(struct row_marking marking, rows_visitor *visit) {
@@ -30,14 +38,22 @@ void unseen_mark_copy(struct sync_base *base) {
 
 static void mark_if_excluded(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
     const struct row_marking *marking = ctx;
-    (void)row;
-    if (filter_judge(marking->filter, path.path, path.is_directory) != FILTER_TAKEN) {
-        rows_mark(marking->base, key, ROW_UNSEEN);
+    if (filter_judge(marking->filter, path.path, path.is_directory) == FILTER_TAKEN) {
+        return;
     }
+    const bool is_news = row->mark == ROW_UNMARKED && !path.is_directory && !clutter_is_path(path.path);
+    if (is_news && ignore_is_shared_rule(marking->filter, path.path) && marking->covered->count++ == 0) {
+        (void)snprintf(marking->covered->example, PATH_MAX, "%s", path.path);
+    }
+    rows_mark(marking->base, key, ROW_UNSEEN);
 }
 
-void unseen_mark_excluded(struct sync_base *base, struct filter *filter) {
-    visit_rows((struct row_marking){.base = base, .filter = filter}, mark_if_excluded);
+void unseen_mark_excluded(struct sync_base *base, struct filter *filter, covered_visitor *visit, void *ctx) {
+    struct covered_files covered = {0};
+    visit_rows((struct row_marking){.base = base, .filter = filter, .covered = &covered}, mark_if_excluded);
+    if (covered.count > 0) {
+        visit(ctx, covered.example, covered.count);
+    }
 }
 
 /* The scan has seen the end of a directory that was removed or replaced meanwhile. The filter has its own marks. */

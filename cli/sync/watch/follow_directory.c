@@ -17,6 +17,7 @@
 #include "cli/sync/watch/internal.h"
 #include "cli/term/interrupt.h"
 #include "cli/tree/disk/node_guard.h"
+#include "cli/tree/list/ignore_text.h"
 #include "crypto/check.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
@@ -47,7 +48,9 @@ struct directory_follower {
     struct directory_watch *watches;
     struct stat root; /* zeros while it is missing */
     uint64_t walk, restarted_ms;
-    bool must_restart;
+    struct ignore_set rules; /* the local files; a pass ignores at least their paths */
+    struct stat own_rules;
+    bool must_restart, must_review;
     bool lacks_watches, has_warned;
 };
 
@@ -98,7 +101,7 @@ static bool needs_watch(const struct directory_follower *f, const char *path, co
     if (options->one_file_system && st->st_dev != f->root.st_dev) {
         return false;
     }
-    return path[0] == '\0' || filter_descends(&options->filter, path);
+    return path[0] == '\0' || (filter_descends(&options->filter, path) && filter_descends(&f->rules.head, path));
 }
 
 /* Appends a watch to the table. Returns NULL if the path needs none, has one already, or cannot get one. */
@@ -144,6 +147,18 @@ static void note_renamed(struct directory_follower *f, DIR *directory, const cha
     mirror_unlock(f->mirror);
 }
 
+/* The watch is in place, so a later change of the file causes an event. */
+static void read_rules(struct directory_follower *f, const struct directory_watch *watch, int fd, const char *name) {
+    char path[PATH_MAX];
+    struct ignore_file *file;
+    if (!f->mirror->options->no_ignore && f->rules.count < IGNORE_FILES_MAX) {
+        child_path(watch, name, path);
+        ignore_set_forget(&f->rules, path, IGNORE_LOCAL);
+        (void)ignore_text_read(&f->rules, path, fd, name, &file);
+        ignore_set_sweep(&f->rules);
+    }
+}
+
 static void watch_children(struct directory_follower *f, const struct directory_watch *watch, bool is_renamed) {
     const struct stat st = {.st_dev = watch->device, .st_ino = watch->inode};
     char path[FULL_PATH_SIZE];
@@ -155,6 +170,11 @@ static void watch_children(struct directory_follower *f, const struct directory_
         return;
     }
     const bool is_of_node = node_guard_matches(&f->guard, dirfd(directory), &st);
+    read_rules(f, watch, dirfd(directory), IGNORE_SHARED_PATH);
+    if (watch->path[0] == '\0') {
+        f->own_rules = status_of(f, IGNORE_OWN_PATH);
+        read_rules(f, watch, dirfd(directory), IGNORE_OWN_PATH);
+    }
     while (!is_of_node && (child = readdir(directory))) {
         if (is_renamed) {
             note_renamed(f, directory, child->d_name);
@@ -189,6 +209,34 @@ static void unwatch_tree(struct directory_follower *f, const char *path) {
     }
 }
 
+/* Other rules need other watches. The remaining ones lose no event. */
+static void review_watches(struct directory_follower *f) {
+    struct directory_watch *watch, *next;
+    f->must_review = false;
+    f->walk++;
+    ignore_set_release(&f->rules);
+    for (watch = f->watches; watch && !interrupt_came(f->mirror->stop_fd); watch = watch->hh.next) {
+        if (filter_descends(&f->rules.head, watch->path)) {
+            watch_children(f, watch, false);
+        }
+    }
+    HASH_ITER(hh, f->watches, watch, next) {
+        if (!filter_descends(&f->rules.head, watch->path)) {
+            (void)inotify_rm_watch(f->fd, watch->id);
+            forget_watch(f, watch);
+        }
+    }
+    mirror_mark(f->mirror, MARK_TREE, "");
+}
+
+/* A two-way sync does not watch its home, where that file is. */
+static bool have_own_rules_changed(struct directory_follower *f) {
+    const struct stat before = f->own_rules;
+    f->own_rules = status_of(f, IGNORE_OWN_PATH);
+    return f->own_rules.st_size != before.st_size ||
+           metadata_time_of(&f->own_rules.st_ctim) != metadata_time_of(&before.st_ctim);
+}
+
 static void close_watches(struct directory_follower *f) {
     struct directory_watch *watch = f->watches;
     HASH_CLEAR(hh, f->watches);
@@ -198,6 +246,7 @@ static void close_watches(struct directory_follower *f) {
         watch = next;
     }
     sys_close(f->fd);
+    ignore_set_release(&f->rules);
 }
 
 static void restart(struct directory_follower *f) {
@@ -251,6 +300,7 @@ static void file_changed(struct directory_follower *f, const char *path, uint32_
 static void child_changed(struct directory_follower *f, const char *path, uint32_t mask) {
     bool is_deep = (mask & NAME_EVENTS) != 0;
     if (!(mask & IN_ISDIR)) {
+        f->must_review |= ignore_is_rules_path(path) && mask != IN_MODIFY && !f->mirror->options->no_ignore;
         file_changed(f, path, mask);
         return;
     }
@@ -335,6 +385,8 @@ int follow_directory(struct mirror *mirror, const struct tree *directory) {
         const bool is_current = read_events(&f);
         if (needs_restart(&f, fds[MOUNTS].revents != 0)) {
             restart(&f);
+        } else if (have_own_rules_changed(&f) || f.must_review) {
+            review_watches(&f);
         } else if (is_current && !f.lacks_watches) {
             mirror_confirm(mirror, now_ms);
         }

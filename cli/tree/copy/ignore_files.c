@@ -20,9 +20,6 @@
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
-#define FILES_MAX 10000
-#define MISNAMED_PATH IGNORE_SHARED_PATH ".txt" /* Notepad adds that, and Explorer hides it. */
-
 /* An ignore file that is being read. */
 struct rules_place {
     const struct tree_side *side;
@@ -35,25 +32,21 @@ void ignore_files_begin(struct transfer *t, struct tree_scope *scope) {
         return;
     }
     t->ignore.filter = t->options->filter;
+    t->ignore.filter.next = &t->ignore.rules.head;
     t->filter = &t->ignore.filter;
+    if (!t->source_side.tree->swarm || !t->target_side.tree->swarm) {
+        ignore_text_name_root(&t->ignore.rules, t->source_side.tree->swarm ? t->to : t->from);
+    }
     for (size_t i = 0; i < scope->paths.count; i++) {
-        if (ignored_is_rules_path(scope->paths.all[i]->path)) {
+        if (ignore_is_rules_path(scope->paths.all[i]->path)) {
             scope_make_whole(scope);
         }
     }
 }
 
-static void free_chain(struct filter *chain) {
-    for (struct filter *f = chain->next, *next; f; f = next) {
-        next = f->next;
-        filter_release(f);
-        free(f);
-    }
-}
-
 void ignore_files_release(struct transfer *t) {
-    free_chain(&t->ignore.filter);
-    free_chain(&t->ignore.guards);
+    ignore_set_release(&t->ignore.rules);
+    ignore_set_release(&t->ignore.guards);
 }
 
 /* ---- from text to rules ------------------------------------------------------------------------------------------ */
@@ -62,97 +55,59 @@ static bool is_source(const struct tree_side *side) {
     return side == &side->transfer->source_side;
 }
 
-/* `line` is 0 for the whole file. */
-static int refuse(const struct rules_place *place, size_t line, const char *cause) {
+static struct ignore_set *set_of(const struct tree_side *side) {
+    struct transfer *t = side->transfer;
+    return side->tree->swarm && !is_source(side) ? &t->ignore.guards : &t->ignore.rules;
+}
+
+/* The caller frees the result. */
+static char *path_of(const struct rules_place *place) {
+    return entries_join(entry_stored_path(place->directory), place->name);
+}
+
+/* Writes the file as the user knows it. */
+static const char *shown_name(const struct rules_place *place, char out[2 * PATH_MAX]) {
     const char *root = place->side->tree->root, *directory = place->directory->path;
-    char number[sizeof(":") + 3 * sizeof(line)] = "";
-    if (line > 0) {
-        (void)snprintf(number, sizeof(number), ":%zu", line);
-    }
-    cli_error("%s: %s%s%s%s%s%s: %s; nothing is changed until it can be used, or you give --no-ignore",
-              place->side->transfer->options->command, root, root[strlen(root) - 1] == '/' ? "" : "/", directory,
-              directory[0] != '\0' ? "/" : "", place->name, number, cause);
+    (void)snprintf(out, 2 * PATH_MAX, "%s%s%s%s%s", root, root[strlen(root) - 1] == '/' ? "" : "/", directory,
+                   directory[0] != '\0' ? "/" : "", place->name);
+    return out;
+}
+
+/* `separator` is empty before the mistake of a file, which has its own. */
+static int refuse(const struct rules_place *place, const char *separator, const char *cause) {
+    char name[2 * PATH_MAX];
+    cli_error("%s: %s%s%s; nothing is changed until it can be used, or you give --no-ignore",
+              place->side->transfer->options->command, shown_name(place, name), separator, cause);
     return CLI_FAILED;
 }
 
-static struct ignore_file *find_equal(const struct filter *chain, const char *path, const struct digest *digest) {
-    for (struct filter *f = chain->next; f; f = f->next) {
-        struct ignore_file *file = (struct ignore_file *)f;
-        if (digest_equal(&file->digest, digest) && strcmp(file->path, path) == 0) {
-            return file;
-        }
-    }
-    return NULL;
-}
-
-static struct ignore_file *add_file(const struct rules_place *place, const char *path, struct filter *chain) {
-    struct ignore_file *file = calloc(1, sizeof(*file) + strlen(path) + 1);
-    CHECK(file);
-    memcpy(file->path, path, strlen(path));
-    file->filter.reads_as_windows = place->side->transfer->options->filter.reads_as_windows;
-    filter_set_directory(&file->filter, entry_stored_path(place->directory));
-    file->filter.next = chain->next;
-    chain->next = &file->filter;
-    return file;
-}
-
-/* If a file changes during a run, all of its readings apply. */
-static int add_text(const struct rules_place *place, struct text *text) {
-    struct transfer *t = place->side->transfer;
-    const bool only_guards = place->side->tree->swarm && !is_source(place->side);
-    struct filter *chain = only_guards ? &t->ignore.guards : &t->ignore.filter;
-    char *path = entries_join(entry_stored_path(place->directory), place->name);
-    int exit_code = CLI_DONE;
-    struct filter_file_error refused;
-    struct digest digest;
-    digest_of(text->bytes, text->size, &digest);
-    struct ignore_file *file = find_equal(chain, path, &digest);
-    if (!file) {
-        file = add_file(place, path, chain);
-        file->digest = digest;
-        if (!ignore_text_compile(text->bytes, &file->filter, &refused)) {
-            exit_code = refuse(place, refused.line, refused.cause);
-        }
-        t->ignore.file_count++;
-    }
-    file->is_of_source |= is_source(place->side);
-    file->is_of_target |= !is_source(place->side);
-    free(path);
-    TRY(exit_code);
-    if (t->ignore.file_count > FILES_MAX) {
-        return refuse(place, 0, "the tree has more than 10,000 such files; merge some");
+static int check_count(const struct rules_place *place) {
+    if (set_of(place->side)->count > IGNORE_FILES_MAX) {
+        return refuse(place, ": ", "the tree has more than 10,000 such files; merge some");
     }
     return CLI_DONE;
 }
 
-/* `cause` is the result of reading the text, which this releases. */
-static int take_text(const struct rules_place *place, struct text *text, const char *cause) {
-    const int exit_code = cause ? refuse(place, 0, cause) : add_text(place, text);
-    text_release(text);
-    return exit_code;
-}
-
 /* ---- local files ------------------------------------------------------------------------------------------------- */
 
-static int read_local(const struct rules_place *place, int directory, mode_t mode) {
-    struct text text;
-    if (place->side->transfer->pass && S_ISREG(mode) && live_find_writer(directory, place->name) == WRITER_PRESENT) {
-        return refuse(place, 0, "a program is writing it");
+static int check_local(const struct rules_place *place, int directory, const struct ignore_file *file) {
+    if (place->side->transfer->pass && file->is_read && live_find_writer(directory, place->name) == WRITER_PRESENT) {
+        return refuse(place, ": ", "a program is writing it");
     }
-    return take_text(place, &text, ignore_text_read(directory, place->name, &text));
+    return file->mistake ? refuse(place, "", file->mistake) : check_count(place);
 }
 
-/* Returns an errno if it cannot tell whether the file exists. */
+/* Returns an errno if it cannot read the file. If that changes during a run, all of its versions apply. */
 static int find_local(const struct rules_place *place, int directory) {
     struct transfer *t = place->side->transfer;
-    struct stat st;
-    if (fstatat(directory, place->name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
-        return errno == ENOENT || errno == ENOTDIR ? 0 : errno;
+    struct ignore_file *file;
+    char *path = path_of(place);
+    const int error = ignore_text_read(&t->ignore.rules, path, directory, place->name, &file);
+    free(path);
+    if (file && t->ignore.exit_code == CLI_DONE) {
+        t->ignore.exit_code = check_local(place, directory, file);
     }
-    if (t->ignore.exit_code == CLI_DONE) {
-        t->ignore.exit_code = read_local(place, directory, st.st_mode);
-    }
-    return 0;
+    return error;
 }
 
 int ignore_files_enter(void *ctx, const struct tree_entry *directory, int fd) {
@@ -175,7 +130,7 @@ static int read_local_again(const struct rules_place *place) {
     const int error = fd < 0 ? errno : find_local(place, fd);
     sys_close(fd);
     if (error != 0 && error != ENOENT && error != ENOTDIR) {
-        return refuse(place, 0, strerror(error));
+        return refuse(place, ": ", strerror(error));
     }
     return place->side->transfer->ignore.exit_code;
 }
@@ -194,21 +149,27 @@ static int read_content(struct shoal_op *get, struct buf *out) {
     return rc;
 }
 
+/* A mistake was made on another machine, so it stops only the deletions. */
 static int take_stored(const struct rules_place *place, struct shoal_op *get, const struct shoal_file *file) {
-    struct text text;
-    struct buf content;
-    if (S_ISLNK(file->attributes.mode)) {
-        return refuse(place, 0, IGNORE_IS_LINK);
+    const char *cause = S_ISLNK(file->attributes.mode) ? IGNORE_IS_LINK : NULL;
+    char name[2 * PATH_MAX];
+    struct buf bytes;
+    buf_init(&bytes, IGNORE_TEXT_MAX + 1);
+    const int exit_code = transfer_report(place->side->transfer, get, read_content(get, &bytes));
+    if (exit_code != CLI_DONE) {
+        buf_release(&bytes);
+        (void)refuse(place, ": ", "it is unreadable");
+        return exit_code;
     }
-    buf_init(&content, IGNORE_TEXT_MAX + 1);
-    int exit_code = transfer_report(place->side->transfer, get, read_content(get, &content));
-    if (exit_code == CLI_DONE) {
-        exit_code = take_text(place, &text, ignore_text_decode(content.bytes, content.size, &text));
-    } else {
-        (void)refuse(place, 0, "it is unreadable");
+    char *path = path_of(place);
+    const struct ignore_content content = {bytes.bytes, bytes.size, cause};
+    const char *mistake = ignore_text_add(set_of(place->side), path, content, IGNORE_STORED)->mistake;
+    if (mistake) {
+        cli_warning("%s%s; until then, nothing in that directory is deleted", shown_name(place, name), mistake);
     }
-    buf_release(&content);
-    return exit_code;
+    free(path);
+    buf_release(&bytes);
+    return check_count(place);
 }
 
 /* `listed` is NULL if the listing need not show the file. */
@@ -236,7 +197,7 @@ static int read_stored(const struct rules_place *place, const struct tree_entry 
         exit_code = transfer_report(side->transfer, get, rc);
     }
     if (rc != 0 && listed) {
-        (void)refuse(place, 0, "it is unreadable");
+        (void)refuse(place, ": ", "it is unreadable");
     }
     shoal_op_free(get);
     return exit_code;
@@ -248,7 +209,8 @@ static int read_in(const struct rules_place *place, const struct tree_scope *sco
     const struct filter *filter = side->transfer->filter;
     char *path = entries_join(place->directory->path, place->name);
     const struct tree_entry *listed = entries_find(listing, path, false);
-    const bool is_superseded = side->tree->swarm && !is_source(side) && ignored_find(filter, path, true);
+    const bool is_superseded = side->tree->swarm && !is_source(side) &&
+                               ignore_set_find(&side->transfer->ignore.rules, path, IGNORE_LOCAL | IGNORE_STORED);
     free(path);
     const bool may_exist = listed || scope_is_partial(scope, place->directory->path);
     if (!may_exist || is_superseded || !filter_descends(filter, entry_stored_path(place->directory))) {
@@ -260,20 +222,14 @@ static int read_in(const struct rules_place *place, const struct tree_scope *sco
 /* A local target matters only if the run would delete the file. */
 static int refuse_misnamed(const struct tree_side *side, const struct tree_entry *file) {
     const struct transfer *t = side->transfer;
-    if (side->tree->swarm || strcmp(sys_base_name(file->path), MISNAMED_PATH) != 0) {
+    const char *cause = side->tree->swarm ? NULL : ignore_set_why_misnamed(&t->ignore.rules, entry_stored_path(file));
+    if (!cause) {
         return CLI_DONE;
     }
     if (!is_source(side) && (!t->options->plan.delete_extra || entries_find(&t->source, file->path, false))) {
         return CLI_DONE;
     }
-    char *path = entries_join(entry_stored_path(file->parent), IGNORE_SHARED_PATH);
-    const bool has_rules = ignored_find(t->filter, path, is_source(side)) != NULL;
-    free(path);
-    if (has_rules) {
-        return CLI_DONE;
-    }
-    return refuse(&(const struct rules_place){side, file->parent, MISNAMED_PATH}, 0,
-                  "it has no effect under this name; rename it to " IGNORE_SHARED_PATH);
+    return refuse(&(const struct rules_place){side, file->parent, sys_base_name(file->path)}, ": ", cause);
 }
 
 int ignore_files_read(struct tree_side *side, const struct tree_scope *scope, const struct tree_entries *listing) {
@@ -344,7 +300,7 @@ static void count_skipped(struct ignored_count *c, int root, const struct tree_e
 }
 
 static bool is_ignored_file(struct filter *filter, const struct tree_entry *entry) {
-    if (entry->hints.is_kept && !ignored_is_rules_path(entry->path)) {
+    if (entry->hints.is_kept && !ignore_is_rules_path(entry->path)) {
         return true;
     }
     return filter_judge(filter, entry_stored_path(entry), false) == FILTER_EXCLUDED;
@@ -365,7 +321,7 @@ static void count_listing(struct ignored_count *c, const struct tree_entries *li
 uint64_t ignore_files_count(const struct transfer *t, struct filter *patterns, const struct tree_entries *target) {
     struct ignored_count c = {.filter = t->filter, .patterns = patterns};
     const bool stores = t->options->plan.direction == PLAN_STORE;
-    if (t->filter->count == patterns->count && !t->ignore.filter.next && !t->ignore.guards.next) {
+    if (!(t->filter->next && t->filter->next->next) && t->ignore.guards.count == 0) {
         return 0;
     }
     count_listing(&c, stores ? target : &t->source, -1);
@@ -377,12 +333,16 @@ uint64_t ignore_files_count(const struct transfer *t, struct filter *patterns, c
 /* ---- before the plan --------------------------------------------------------------------------------------------- */
 
 static void keep_local_rules(struct transfer *t, const struct plan_input *input) {
-    ignored_keep_local_rules(input);
+    ignored_keep_local_rules(input, &t->ignore.rules);
     for (size_t i = 0; !t->is_partial && i < t->source.count; i++) {
         const struct tree_entry *entry = t->source.all[i];
         if (entry->hints.is_deferred && plan_selects(t->filter, entry)) {
+            const struct ignore_file *offered =
+                ignore_set_find(&t->ignore.rules, entry_stored_path(entry), IGNORE_STORED);
             (void)transfer_error(t, t->to, entry->path,
-                                 "not replaced, because the stored file ignores less; delete it to get that one");
+                                 offered && offered->mistake
+                                     ? "not fetched, because the stored file has a mistake; --no-ignore fetches it"
+                                     : "not replaced, because the stored file ignores less; delete it to get that one");
             t->skipped++;
         }
     }
@@ -390,10 +350,13 @@ static void keep_local_rules(struct transfer *t, const struct plan_input *input)
 
 void ignore_files_apply(struct transfer *t) {
     const struct plan_input input = transfer_plan_input(t);
-    if (t->ignore.guards.next) {
+    if (t->ignore.guards.count > 0) {
         ignored_guard_stored(&input, &t->ignore.guards);
     }
-    if (t->ignore.filter.next && t->options->plan.direction == PLAN_RESTORE) {
+    if (t->ignore.rules.count > 0) {
+        ignored_keep_below_mistakes(&input, &t->ignore.rules);
+    }
+    if (t->ignore.rules.count > 0 && t->options->plan.direction == PLAN_RESTORE) {
         keep_local_rules(t, &input);
     }
     if (!t->is_partial) {

@@ -1,5 +1,5 @@
-/* Reads the .shoalignore files of a one-way run into its filter; plan/ignored.h has the rules. A file that cannot be
- * used ends the run before it has changed anything, because any path might then be private (I28). */
+/* Reads the .shoalignore files of a one-way run into its filter; plan/ignored.h has the rules. A local file with a
+ * mistake ends the run before it has changed anything, because any path might then be private (I28). */
 #ifndef SHOAL_TREE_IGNORE_FILES_H
 #define SHOAL_TREE_IGNORE_FILES_H
 

@@ -1,5 +1,4 @@
-/* Reviews the lines of ignore files against the local tree. A line without effect is doubtful if it would match a path
- * in another case or Unicode form, and the run would store or delete that path.
+/* Finds the doubts of ignore_set.h among the local paths that a one-way run would store or delete.
  *
  * Stored paths raise no doubt, because a stored tree lacks the very files on which its lines had an effect. */
 #ifndef SHOAL_TREE_IGNORE_REVIEW_H

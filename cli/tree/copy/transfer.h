@@ -10,6 +10,7 @@
 
 #include "cli/term/json.h"
 #include "cli/term/progress.h"
+#include "cli/tree/plan/ignore_set.h"
 #include "cli/tree/disk/node_guard.h"
 #include "cli/tree/disk/safe_path.h"
 #include "cli/tree/copy/tree.h"
@@ -35,10 +36,10 @@ struct transfer {
     const char *from, *to; /* their roots */
     struct filter *filter; /* that of the options, or of `ignore` */
     struct {
-        struct filter filter; /* It borrows the rules of the options, and has the ignore files as `next`. */
-        struct filter guards; /* It has those of a stored target, which only prevent deletions. */
-        size_t file_count;
-        int exit_code; /* of the first unusable file */
+        struct filter filter; /* It borrows the rules of the options, and obeys `rules`. */
+        struct ignore_set rules;
+        struct ignore_set guards; /* the files of a stored target, which only prevent deletions */
+        int exit_code;            /* of the first unusable file */
     } ignore;
     uint64_t ignored; /* files */
     uint64_t trashed;

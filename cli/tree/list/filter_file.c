@@ -291,6 +291,12 @@ static void add_junk(struct filter_reader *r) {
     }
 }
 
+bool filter_file_add_junk(struct filter *filter, const char *file) {
+    struct filter_reader r = {.filter = filter, .file = file};
+    add_junk(&r);
+    return !r.cause;
+}
+
 static void add_readings(struct filter_reader *r, const char *line) {
     char copy[LINE_SIZE];
     if ((size_t)snprintf(copy, sizeof(copy), "%s", line) >= sizeof(copy)) {

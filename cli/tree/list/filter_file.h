@@ -16,6 +16,7 @@ struct filter_file_error {
 /* Adds the rules of `text`, which is TEXT_LINES and is cut up. `file` must outlive the filter. Returns false, with
  * the first line that it has refused, but adds the others. */
 bool filter_file_add(struct filter *filter, const char *file, char *text, struct filter_file_error *ret_error);
+bool filter_file_add_junk(struct filter *filter, const char *file); /* the rules of the line ":junk" */
 /* Returns the pattern of an excluding line, without its sign, quotes and comment. It is cut out of `line`. */
 char *filter_file_pattern(char *line);
 /* Returns the cause and the remedy if that pattern of this rule may mean any path, and otherwise NULL. */

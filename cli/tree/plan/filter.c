@@ -246,6 +246,11 @@ void filter_release(struct filter *f) {
     *f = (struct filter){0};
 }
 
+void filter_remove(struct filter *f, size_t index) {
+    release_rule(&f->rules[index]);
+    memmove(&f->rules[index], &f->rules[index + 1], (--f->count - index) * sizeof(*f->rules));
+}
+
 struct filter filter_without_windows(const struct filter *f) {
     struct filter plain = *f;
     plain.rules = calloc(f->count + 1, sizeof(*plain.rules));
@@ -394,12 +399,19 @@ static bool option_excludes(const struct filter *f, size_t first, const char *pa
 
 static bool next_excludes(const struct filter *f, const char *path, bool is_directory) {
     for (f = f->next; f; f = f->next) {
-        const size_t size = strlen(f->directory);
+        const size_t size = f->count > 0 ? strlen(f->directory) : 0;
         if (f->count > 0 && strncmp(path, f->directory, size) == 0 && file_excludes(f, 0, path + size, is_directory)) {
             return true;
         }
     }
     return false;
+}
+
+static bool has_any_rule(const struct filter *f) {
+    while (f && f->count == 0) {
+        f = f->next;
+    }
+    return f != NULL;
 }
 
 static bool is_include_option(const struct filter_rule *rule) {
@@ -429,7 +441,7 @@ static bool rules_exclude(struct filter *f, const char *path, bool is_directory)
 enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_directory) {
     bool has_only = false, selected = false;
     char normal[PATH_MAX];
-    if (path[0] == '\0' || (f->count == 0 && !f->next)) {
+    if (path[0] == '\0' || !has_any_rule(f)) {
         return FILTER_TAKEN;
     }
     path = normalize(path, normal);
@@ -449,7 +461,7 @@ enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_dir
 }
 
 bool filter_is_empty(const struct filter *f) {
-    return f->count == 0 && !f->has_bounds && !f->next;
+    return !has_any_rule(f) && !f->has_bounds;
 }
 
 static bool is_within(struct filter_range range, uint64_t value) {
@@ -465,6 +477,19 @@ bool filter_rule_applies(const struct filter_rule *rule, const char *path) {
     char normal[PATH_MAX];
     path = normalize(path, normal);
     return match(rule, path, strlen(path), false).applies;
+}
+
+const struct filter_rule *filter_last_match(const struct filter *f, const char *path, bool is_directory) {
+    char normal[PATH_MAX];
+    path = normalize(path, normal);
+    const char *slash = strrchr(path, '/');
+    const size_t size = strlen(path);
+    for (size_t i = f->count; i-- > 0;) {
+        if (matches_exactly(&f->rules[i], path, size, slash ? slash + 1 : path, is_directory)) {
+            return &f->rules[i];
+        }
+    }
+    return NULL;
 }
 
 static bool may_apply_below(const struct filter_rule *rule, const char *path) {
@@ -491,7 +516,7 @@ bool filter_descends(const struct filter *f, const char *path) {
     return !has_only || selected;
 }
 
-static bool matches_everything(const struct filter_rule *rule) {
+bool filter_rule_matches_everything(const struct filter_rule *rule) {
     size_t single = 0;
     const char *component = rule->components;
     for (size_t i = 0; i < rule->count; i++, component += strlen(component) + 1) {
@@ -512,7 +537,7 @@ const struct filter_rule *filter_unreachable_include(const struct filter *f) {
         if (all_excluded && is_include_option(rule)) {
             return rule;
         }
-        all_excluded |= rule->kind == FILTER_EXCLUDE && !rule->file && matches_everything(rule);
+        all_excluded |= rule->kind == FILTER_EXCLUDE && !rule->file && filter_rule_matches_everything(rule);
     }
     return NULL;
 }
@@ -533,7 +558,8 @@ const struct filter_rule *filter_hiding_directories(const struct filter *f) {
         if (rule->first_wins && rule->kind == FILTER_INCLUDE) {
             includes_names |= strcmp(rule->components, ANY_DEPTH) == 0;
             includes_directories |= rule->directories_only;
-        } else if (rule->first_wins && includes_names && !includes_directories && matches_everything(rule)) {
+        } else if (rule->first_wins && includes_names && !includes_directories &&
+                   filter_rule_matches_everything(rule)) {
             return rule;
         }
     }

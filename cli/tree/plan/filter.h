@@ -58,6 +58,7 @@ struct filter {
  * ERR_NOMEM. */
 int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, const char *file);
 void filter_set_directory(struct filter *f, const char *path);
+void filter_remove(struct filter *f, size_t index);
 void filter_release(struct filter *f);
 /* Returns the filter without its second readings. It borrows from `f`, so the caller frees only its `rules`. */
 struct filter filter_without_windows(const struct filter *f);
@@ -69,6 +70,9 @@ bool filter_within_bounds(const struct filter *f, uint64_t size_bytes, uint64_t 
 bool filter_descends(const struct filter *f, const char *path);
 /* Returns true if the pattern matches the file at `path` or a directory above it, whatever other rules decide. */
 bool filter_rule_applies(const struct filter_rule *rule, const char *path);
+bool filter_rule_matches_everything(const struct filter_rule *rule);
+/* Returns the last rule that matches the path itself, or NULL. */
+const struct filter_rule *filter_last_match(const struct filter *f, const char *path, bool is_directory);
 /* Returns the first --include that follows an --exclude of everything, or NULL. */
 const struct filter_rule *filter_unreachable_include(const struct filter *f);
 /* Returns an --include that no exclusion follows, or NULL. */

@@ -5,23 +5,15 @@
 #ifndef SHOAL_TREE_IGNORED_H
 #define SHOAL_TREE_IGNORED_H
 
+#include "cli/tree/plan/ignore_set.h"
 #include "cli/tree/plan/plan.h"
 
-/* A link in the `next` of a filter. */
-struct ignore_file {
-    struct filter filter;
-    struct digest digest; /* of its text */
-    bool is_of_source, is_of_target;
-    char path[]; /* as stored */
-};
-
-bool ignored_is_rules_path(const char *path);
-/* Returns the latest reading of this file on one side, or NULL. */
-const struct ignore_file *ignored_find(const struct filter *chain, const char *path, bool of_source);
 /* For a local target. A later run would delete or store the paths that only its rules cover, so these rules stay. Sets
- * `is_kept` in them, or `is_deferred` in their replacements. */
-void ignored_keep_local_rules(const struct plan_input *in);
+ * `is_kept` in them, or `is_deferred` in their replacements and in stored rules with a mistake. */
+void ignored_keep_local_rules(const struct plan_input *in, const struct ignore_set *rules);
 /* For a stored target. Sets `is_kept` in the extra entries that `guards` excludes, and then in their rules. */
-void ignored_guard_stored(const struct plan_input *in, struct filter *guards);
+void ignored_guard_stored(const struct plan_input *in, struct ignore_set *guards);
+/* A stored file with a mistake may mean any path, so this sets `is_kept` in all extra entries below its directory. */
+void ignored_keep_below_mistakes(const struct plan_input *in, const struct ignore_set *rules);
 
 #endif

@@ -95,6 +95,10 @@ bool scope_covers(const struct tree_scope *s, const char *path) {
     return false;
 }
 
+bool scope_includes(const struct tree_scope *s, const char *path) {
+    return scope_covers(s, path) || entries_find(&s->paths, path, true);
+}
+
 bool scope_is_partial(const struct tree_scope *s, const char *directory) {
     const struct tree_entry *path = entries_find(&s->paths, directory, true);
     return path && path->is_implied && !scope_is_covered(path);

@@ -29,6 +29,7 @@ void scope_make_whole(struct tree_scope *s);
 bool scope_is_covered(const struct tree_entry *path);
 /* Whether any path lies below one whose subtree is listed. */
 bool scope_covers(const struct tree_scope *s, const char *path);
+bool scope_includes(const struct tree_scope *s, const char *path); /* It is covered, or is one of `paths`. */
 /* Whether the scope may leave out entries of this directory. */
 bool scope_is_partial(const struct tree_scope *s, const char *directory);
 /* Takes the listings of a partial scope. Returns true if they do not suffice; the scope has then grown. */

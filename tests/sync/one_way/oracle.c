@@ -126,7 +126,8 @@ static void note_source(void) {
         p->is_held_for_now &= !is_present;
     }
     for (size_t i = 0; i < source.count; i++) {
-        o.had_file |= !is_clutter(source.files[i].path) && !is_excluded(source.files[i].path);
+        const bool are_foreign_rules = setup->lists_rules && strcmp(source.files[i].path, RULES_PATH) == 0;
+        o.had_file |= are_foreign_rules || (!is_clutter(source.files[i].path) && !is_excluded(source.files[i].path));
     }
 }
 
@@ -172,8 +173,10 @@ void oracle_rules_spoiled(bool are_spoiled) {
     oracle_counts.refusals += are_spoiled;
 }
 
+/* The source may have seemed absent, which a run remembers even if it ends before its plan. */
 void oracle_call_failed(void) {
     o.was_disturbed = true;
+    o.is_calm = false;
 }
 
 /* A corrupt base still keeps its holds, because the engine can tell that it had one. */
@@ -335,7 +338,7 @@ static void check_side(const struct model_side *side, const char *path) {
     if (side != setup->target) {
         model_fail("the engine changes %s in its source", path);
     }
-    if (o.has_bad_rules && !is_temporary(path)) {
+    if (o.has_bad_rules && setup->rules == &disk_side && !is_temporary(path)) {
         model_fail("the engine changes %s, although it cannot use the rules", path);
     }
     if (is_excluded(path)) {
@@ -419,6 +422,9 @@ static void check_move(const struct model_file *old) {
 static void check_deletion(const struct model_file *old) {
     const struct path_facts *p = facts_of(old->path);
     oracle_counts.deletions++;
+    if (o.has_bad_rules) {
+        model_fail("%s is deleted, although a line of the stored rules cannot be used", old->path);
+    }
     if (!setup->deletes || is_excluded(old->path) || p->was_present || p->is_fresh) {
         model_fail("%s is deleted, although it is %s", old->path, p->is_fresh ? "new" : "in the source or protected");
     }

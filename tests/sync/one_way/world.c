@@ -194,15 +194,22 @@ static void deploy(void) {
     }
 }
 
-static void write_rules(bool are_spoiled) {
-    char text[64];
-    (void)snprintf(text, sizeof(text), "%s*.o\n%s", w.setup.lists_rules ? "" : RULES_PATH "\n",
-                   are_spoiled ? "../x\n" : "");
-    model_log("a user saves %s rules", are_spoiled ? "spoiled" : "valid");
-    w.setup.rules->save(
+static void save_rules(const struct model_side *side, const char *text) {
+    side->save(
         &(const struct model_file){
             .path = RULES_PATH, .text = text, .size = strlen(text), .mode = 0644, .mtime_ns = model_now_ns},
         false);
+}
+
+/* All valid forms ignore the same files. */
+static void write_rules(bool are_spoiled) {
+    static const char *const forms[] = {"*.o\n", "*.[o]  \r\n", "# objects\n***/*.o\n", "!*.o\n*.o\n"};
+    static const char *const mistakes[] = {"../x\n", "(?i)x\n", "x # y\n", "*.{x,y}\n", "#include x\n", "*\n"};
+    char text[64];
+    (void)snprintf(text, sizeof(text), "%s%s%s", w.setup.lists_rules ? "" : RULES_PATH "\n",
+                   forms[model_draw(COUNT_OF(forms))], are_spoiled ? mistakes[model_draw(COUNT_OF(mistakes))] : "");
+    model_log("a user saves %s rules", are_spoiled ? "spoiled" : "valid");
+    save_rules(w.setup.rules, text);
     oracle_rules_spoiled(are_spoiled);
 }
 
@@ -559,10 +566,21 @@ static void run_with_spoiled_rules(void) {
     const struct sync_setup usual = w.setup;
     w.setup.is_mirror = false;
     write_rules(true);
-    if (run_sync(false) == CLI_DONE) {
+    if (run_sync(false) == CLI_DONE && w.setup.rules == &disk_side) {
         model_fail("a run succeeds, although it cannot use the rules");
     }
     write_rules(false);
+    w.setup = usual;
+}
+
+/* Another machine stores rules that ignore less. The directory's own ones must still hold, also in later runs. */
+static void run_with_foreign_rules(void) {
+    const struct sync_setup usual = w.setup;
+    w.setup.is_mirror = false;
+    model_log("another machine stores other rules");
+    save_rules(&folder_side, "*.unused\n");
+    (void)run_sync(false);
+    folder_side.remove(RULES_PATH);
     w.setup = usual;
 }
 
@@ -612,6 +630,8 @@ static void run_seed(uint64_t seed) {
         prepare_round();
         if (w.setup.rules && !w.away && one_in(10)) {
             run_with_spoiled_rules();
+        } else if (w.setup.rules == &disk_side && !w.away && one_in(10)) {
+            run_with_foreign_rules();
         }
         if (w.setup.source == &disk_side && !w.away && one_in(12)) {
             run_during_a_save();

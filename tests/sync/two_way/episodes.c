@@ -284,15 +284,18 @@ static void record_is_corrupt(void) {
 /* ---- rules ------------------------------------------------------------------------------------------------------- */
 
 static void save_rule(size_t side, const char *path, enum model_rule rule) {
-    const bool travels = strcmp(path, IGNORE_SHARED_PATH) == 0;
-    save_as(side, path, travels ? oracle_new_content() : e.contents[0], (uint64_t)rule * SIZE);
+    const uint64_t content = oracle_new_content();
+    if (strcmp(path, IGNORE_OWN_PATH) == 0) {
+        oracle_need_not_survive(content);
+    }
+    save_as(side, path, content, (uint64_t)rule * RULE_SIZE);
 }
 
 static void rules_precede_a_first_run(void) {
     begin("the shared rules apply to a first run", NO_WRITER);
     save_files(ANNA, "d", 2);
     expect_run(ANNA, CLI_DONE, "a quiet run fails");
-    save_rule(ANNA, IGNORE_SHARED_PATH, one_in(2) ? RULE_D : RULE_ALL);
+    save_rule(ANNA, IGNORE_SHARED_PATH, RULE_D);
     expect_run(ANNA, CLI_DONE, "a new rule fails");
     save(BEN, "d/own");
     (void)run_at_risk(BEN, false);
@@ -331,6 +334,107 @@ static void rules_conflict(void) {
     (void)run_at_risk(BEN, false);
     run_all();
     expect_files(FOLDER, "d/", 0, "an ignored file is stored");
+}
+
+static void foreign_rules_uncover(void) {
+    const bool is_nested = one_in(2);
+    const char *rules = is_nested ? "d/" IGNORE_SHARED_PATH : IGNORE_SHARED_PATH;
+    begin("another member uncovers private files", NO_WRITER);
+    share_bulk();
+    save(ANNA, "d/g/b");
+    run_all();
+    save_rule(ANNA, rules, RULE_B);
+    run_all();
+    save(BEN, "d/b");
+    save(BEN, "d/g/b");
+    const uint64_t course = model_draw(4);
+    if (course == 0) {
+        remove_path(ANNA, rules);
+    } else if (course == 1) {
+        save_rule(ANNA, rules, RULE_JUNK);
+    } else if (course == 2) {
+        user_of(ANNA)->rename(rules, "many/" IGNORE_SHARED_PATH);
+    } else {
+        save_rule(FOLDER, rules, one_in(2) ? RULE_FOREIGN : RULE_MIXED);
+        run_all();
+        save(BEN, "d/c");
+        run_all();
+        expect_files(FOLDER, "d/c", 1, "a foreign mistake stops a machine");
+        remove_path(FOLDER, rules);
+    }
+    expect_run(ANNA, CLI_DONE, "the end of a rule fails");
+    if (run_at_risk(BEN, false) && one_in(2)) {
+        world_cut_power();
+    }
+    run_all();
+    expect_files(FOLDER, "d/b", 0, "a private file is stored");
+    remove_path(BEN, IGNORE_OWN_PATH);
+    expect_run(BEN, CLI_DONE, "a quiet run fails");
+    expect_files(FOLDER, "d/b", count_files(BEN, "d/b"), "a user cannot share a private file");
+}
+
+static void remove_stored_rules(void) {
+    if (e.calls_left > 0 && count_files(BEN, IGNORE_SHARED_PATH ".conflict-") > 0) {
+        e.calls_left = 0;
+        remove_path(FOLDER, IGNORE_SHARED_PATH);
+    }
+}
+
+static void winning_rules_vanish(void) {
+    begin("rules win a conflict, and vanish before they arrive", NO_WRITER);
+    save_rule(FOLDER, IGNORE_SHARED_PATH, RULE_B);
+    save_rule(BEN, IGNORE_SHARED_PATH, RULE_B);
+    save(BEN, "b");
+    e.calls_left = 1;
+    (void)world_run_story((struct run_plot){.machine = BEN, .before_steps = remove_stored_rules});
+    run_all();
+    expect_files(FOLDER, "b", 0, "a private file is stored");
+}
+
+static void mistake_stays_here(void) {
+    begin("a mistake stops only its own machine", NO_WRITER);
+    share_bulk();
+    save_rule(ANNA, IGNORE_SHARED_PATH, (enum model_rule)(RULE_ALL + model_draw(RULES - RULE_ALL)));
+    save(ANNA, "d/b");
+    expect_run(ANNA, CLI_FAILED, "a mistake is accepted");
+    expect_run(BEN, CLI_DONE, "a mistake stops another machine");
+    expect_files(FOLDER, "d/", 0, "a mistake stores everything");
+}
+
+static void mistake_precedes_a_first_run(void) {
+    begin("a machine has never had usable rules", NO_WRITER);
+    save_files(FOLDER, "many", MANY);
+    save_rule(FOLDER, IGNORE_SHARED_PATH, one_in(2) ? RULE_FOREIGN : RULE_MIXED);
+    save(BEN, "d/b");
+    (void)run_at_risk(BEN, false);
+    expect_run(BEN, CLI_FAILED, "a file that waits is not reported");
+    expect_files(BEN, "many/", MANY, "a foreign mistake stops a machine");
+    expect_files(FOLDER, "d/", 0, "a mistake stores everything");
+}
+
+static void parent_is_renamed(void) {
+    begin("a user renames the parent of an ignored directory", NO_WRITER);
+    share_bulk();
+    save_rule(BEN, IGNORE_OWN_PATH, RULE_G);
+    save_files(BEN, "d", model_draw(3));
+    save(BEN, "d/g/b");
+    run_all();
+    user_of(BEN)->rename("d", "moved");
+    (void)run_at_risk(BEN, false);
+    run_all();
+    expect_files(FOLDER, "moved/g/", 0, "a renamed parent uncovers a file");
+}
+
+static void files_move_out_of_sight(void) {
+    begin("a user files shared files below an ignored directory", NO_WRITER);
+    share_bulk();
+    save_files(ANNA, "clips", 2);
+    save_rule(BEN, IGNORE_OWN_PATH, RULE_D);
+    run_all();
+    user_of(BEN)->rename("clips", "d/clips");
+    (void)run_at_risk(BEN, false);
+    expect_run(BEN, CLI_FAILED, "a move to an ignored path is not held");
+    expect_files(FOLDER, "clips/", 2, "a move to an ignored path deletes files");
 }
 
 static void ignore_and_delete(void) {
@@ -534,7 +638,9 @@ void episodes_run_one(void) {
         confirmation_travels,   another_loss_stays_held,   later_loss_stays_held,   standing_option_confirms_nothing,
         record_is_corrupt,      rules_precede_a_first_run, shared_rule_ends,        own_rule_begins_during_a_run,
         junk_meets_a_deletion,  clutter_differs,           renames_are_local,       rename_misses_an_edit,
-        edit_precedes_a_rename, earlier_deletion_follows,  confirmations_meet_runs, rules_conflict};
+        edit_precedes_a_rename, earlier_deletion_follows,  confirmations_meet_runs, rules_conflict,
+        foreign_rules_uncover,  winning_rules_vanish,      mistake_stays_here,      mistake_precedes_a_first_run,
+        parent_is_renamed,      files_move_out_of_sight};
     static void (*const faults[])(void) = {confirmation_meets_a_full_folder, ctimes_change_after_a_stop,
                                            run_meets_a_save, directory_keeps_failing};
     episodes[model_draw(COUNT_OF(episodes))]();

@@ -8,11 +8,9 @@
 
 #include "crypto/check.h"
 
-#define CONTENTS_MAX 4096
-
 struct oracle_counts oracle_counts;
 static const struct shared_setup *setup;
-static bool must_survive[CONTENTS_MAX], was_moved[CONTENTS_MAX];
+static bool must_survive[ORACLE_CONTENTS_MAX], was_moved[ORACLE_CONTENTS_MAX];
 static uint64_t last_content;
 static size_t sole_writer;
 static struct model_listing unseen[MODEL_DISKS];
@@ -26,13 +24,14 @@ void oracle_reset(const struct shared_setup *new_setup) {
     setup = new_setup;
     sole_writer = setup->sole_writer;
     last_content = 0;
+    privacy_reset();
     for (size_t machine = 0; machine < MODEL_DISKS; machine++) {
         unseen[machine].count = 0;
     }
 }
 
 uint64_t oracle_new_content(void) {
-    CHECK(last_content + 1 < CONTENTS_MAX);
+    CHECK(last_content + 1 < ORACLE_CONTENTS_MAX);
     oracle_counts.saves++;
     must_survive[++last_content] = true;
     was_moved[last_content] = false;
@@ -51,6 +50,7 @@ static size_t count_copies(const struct model_listing *listing, uint64_t content
 
 void oracle_user_changed(size_t side, const struct model_listing *before) {
     static struct model_listing after;
+    privacy_side_changed(side, before);
     world_list(side, &after);
     for (const struct model_file *f = before->files; f < before->files + before->count; f++) {
         if (is_of_user(f) && count_copies(&after, f->content) < count_copies(before, f->content)) {
@@ -67,18 +67,18 @@ void oracle_user_moved(uint64_t content) {
     was_moved[content] = true;
 }
 
-static void find_present(bool counts_slots, bool doubts_moves, bool out[CONTENTS_MAX]) {
+static void find_present(bool counts_slots, bool doubts_moves, bool out[ORACLE_CONTENTS_MAX]) {
     static struct model_listing listing;
-    memset(out, 0, CONTENTS_MAX);
+    memset(out, 0, ORACLE_CONTENTS_MAX);
     for (size_t side = 0; side <= FOLDER; side++) {
         world_list(side, &listing);
         for (const struct model_file *f = listing.files; f < listing.files + listing.count; f++) {
             /* A running sync may give up the old path of a file that the folder had when it was listed. */
-            const bool may_go = doubts_moves && side != FOLDER && world_is_running(side) && f->content < CONTENTS_MAX &&
-                                was_moved[f->content];
+            const bool may_go = doubts_moves && side != FOLDER && world_is_running(side) &&
+                                f->content < ORACLE_CONTENTS_MAX && was_moved[f->content];
             const bool is_slot = strstr(f->path, "/swap/") && !strstr(f->path, "/swap/.");
             const bool counts = (is_of_user(f) && !may_go) || (counts_slots && is_slot);
-            out[counts && f->content < CONTENTS_MAX ? f->content : 0] = true;
+            out[counts && f->content < ORACLE_CONTENTS_MAX ? f->content : 0] = true;
         }
     }
 }
@@ -95,17 +95,18 @@ static bool has_lost_ignored_file(size_t side, uint64_t content) {
 }
 
 void oracle_side_harmed(size_t side, const struct model_listing *before) {
-    bool is_present[CONTENTS_MAX];
+    bool is_present[ORACLE_CONTENTS_MAX];
+    privacy_side_changed(side, before);
     find_present(false, side == FOLDER, is_present);
     for (const struct model_file *f = before->files; f < before->files + before->count; f++) {
-        if (f->content < CONTENTS_MAX && (is_of_user(f) || !f->is_durable)) {
+        if (f->content < ORACLE_CONTENTS_MAX && (is_of_user(f) || !f->is_durable)) {
             must_survive[f->content] &= is_present[f->content] && !has_lost_ignored_file(side, f->content);
         }
     }
 }
 
 void oracle_check_nothing_lost(void) {
-    bool is_present[CONTENTS_MAX];
+    bool is_present[ORACLE_CONTENTS_MAX];
     find_present(true, false, is_present);
     for (uint64_t content = 1; content <= last_content; content++) {
         if (must_survive[content] && !is_present[content]) {
@@ -190,6 +191,9 @@ void oracle_write(const struct model_side *side, const struct model_file *file) 
               side == &disk_side ? "disk" : "folder", file->mode);
     if (!world_lacks_disk()) {
         note_written(file);
+    }
+    if (side == &folder_side) {
+        privacy_check_stored(file);
     }
     oracle_counts.writes++;
     oracle_counts.conflicts += side == &folder_side && is_conflict;

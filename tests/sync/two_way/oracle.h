@@ -6,6 +6,11 @@
 
 #define FOLDER MODEL_DISKS
 #define NO_WRITER (FOLDER + 1)
+#define ORACLE_CONTENTS_MAX 4096
+
+/* A file of ignore rules has one line, which its size selects. The last two are mistakes, and so is "*" at the top. */
+#define RULE_SIZE 8
+enum model_rule { RULE_NONE, RULE_D, RULE_G, RULE_B, RULE_JUNK, RULE_ALL, RULE_FOREIGN, RULE_MIXED, RULES };
 
 struct shared_setup {
     struct disk_shape disks[MODEL_DISKS];
@@ -43,5 +48,11 @@ void oracle_file_seen(size_t machine, const char *path);
 void oracle_machine_blinded(size_t machine);
 void oracle_check_nothing_lost(void);
 void oracle_check_converged(void);
+
+/* privacy.c */
+void privacy_reset(void);
+void privacy_run_begins(size_t machine);
+void privacy_side_changed(size_t side, const struct model_listing *before); /* by a user or a fault */
+void privacy_check_stored(const struct model_file *file);
 
 #endif

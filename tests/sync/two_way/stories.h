@@ -16,9 +16,6 @@ struct run_plot {
     size_t machine;
 };
 
-/* A file of ignore rules has one line, which its size selects: 8 bytes for each number. */
-enum model_rule { RULE_D = 1, RULE_G, RULE_B, RULE_JUNK, RULE_ALL, RULES };
-
 /* world.c. A story has only machine 0, until it settles. */
 void world_begin_story(uint64_t seed, size_t sole_writer, bool is_exfat);
 void world_begin_episode(size_t sole_writer); /* It continues the seed. */

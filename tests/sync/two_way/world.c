@@ -13,7 +13,6 @@
 #include "cli/tree/list/scan.h"
 #include "cli/sync/twoway/status_internal.h"
 #include "crypto/count_of.h"
-#include "crypto/prefix.h"
 #include "node/base/time_units.h"
 #include "node/text/text.h"
 #include "tests/sync/two_way/stories.h"
@@ -199,7 +198,8 @@ static uint64_t save(size_t side, struct model_file file, bool keeps_time) {
     file.content = oracle_new_content();
     file.is_durable = one_in(2);
     file.mtime_ns = keeps_time ? file.mtime_ns : model_now_ns / TIME_UNIT_NS * TIME_UNIT_NS;
-    model_log("a user of %zu saves %s as %" PRIu64 ", mode %o", side, file.path, file.content, file.mode);
+    model_log("a user of %zu saves %s as %" PRIu64 ", mode %o, size %" PRIu64, side, file.path, file.content, file.mode,
+              file.size);
     side_of(side)->save(&file, keeps_time || one_in(2));
     return file.content;
 }
@@ -248,12 +248,13 @@ static bool may_rename_back(size_t side, const struct model_file *file) {
     return w.last_rename.side == side && strcmp(w.last_rename.to, file->path) == 0;
 }
 
-/* Any side may get the shared rules, and a disk also its own. */
+/* Any side may get shared rules, and a disk also its own. A mistake in the folder stands for an older release. */
 static void change_rules(size_t side, const struct model_listing *files) {
-    struct model_file file = {
-        .size = SMALL_SIZE * (RULE_D + model_draw(RULES - RULE_D)), .mode = 0600, .owner = MODEL_USER};
-    const bool is_own = side != FOLDER && one_in(2);
-    (void)snprintf(file.path, sizeof(file.path), "%s", is_own ? IGNORE_OWN_PATH : IGNORE_SHARED_PATH);
+    const uint64_t rule = RULE_D + model_draw((one_in(2) ? RULES : RULE_ALL) - RULE_D);
+    struct model_file file = {.size = RULE_SIZE * rule, .mode = 0600, .owner = MODEL_USER};
+    const bool is_own = side != FOLDER && one_in(3);
+    const char *shared = one_in(3) ? "d/" IGNORE_SHARED_PATH : IGNORE_SHARED_PATH;
+    (void)snprintf(file.path, sizeof(file.path), "%s", is_own ? IGNORE_OWN_PATH : shared);
     for (const struct model_file *f = files->files; f < files->files + files->count; f++) {
         if (strcmp(f->path, file.path) == 0 && one_in(2)) {
             model_log("a user of %zu removes %s", side, f->path);
@@ -506,11 +507,14 @@ REPLACE(bool, merge_admit_small, struct merge *m, struct batch_limits limits) {
     return real_merge_admit_small(m, (struct batch_limits){growth * w.batch_files, growth * 3 * SMALL_SIZE});
 }
 
-/* The files of the models have no text. */
+/* The files of users have no text, but those that the engine writes have. */
 extern __typeof__(text_decode) real_text_decode __asm__("__real_text_decode");
 REPLACE(int, text_decode, const void *bytes, size_t size, enum text_form form, struct text *out) {
-    static const char *const lines[RULES] = {"", "/d", "/d/g", "b", ":junk", "*"};
-    const char *line = lines[size / SMALL_SIZE % RULES];
+    static const char *const lines[RULES] = {"", "/d", "/d/g", "b", ":junk", "*", "(?i)B", "b\xe4"};
+    const char *line = lines[size / RULE_SIZE % RULES];
+    if (model_content(bytes, size) == 0) {
+        return real_text_decode(bytes, size, form, out);
+    }
     return real_text_decode(line, strlen(line), form, out);
 }
 
@@ -658,6 +662,7 @@ static int run_sync(size_t machine, bool watches, bool allows_empty) {
         argv[argc++] = filter;
     }
     model_log("$ sync on %zu %s %s", machine, option, filter);
+    privacy_run_begins(machine);
     optind = 0; /* getopt starts anew. */
     m->is_dead = m->has_raced = false;
     m->calls_left = 0;
@@ -681,12 +686,24 @@ static void remove_rules(void) {
         (void)select_machine(side % MODEL_DISKS);
         world_list(side, &before);
         for (const struct model_file *f = before.files; f < before.files + before.count; f++) {
-            if (starts_with(f->path, IGNORE_SHARED_PATH) || strcmp(f->path, IGNORE_OWN_PATH) == 0) {
+            if (strstr(f->path, IGNORE_SHARED_PATH) || strcmp(f->path, IGNORE_OWN_PATH) == 0) {
                 side_of(side)->remove(f->path);
             }
         }
         oracle_user_changed(side, &before);
     }
+}
+
+/* The end of the shared rules gives a machine own ones, which only the next round removes. */
+static bool has_own_rules(size_t machine) {
+    static struct model_listing files;
+    world_list(machine, &files);
+    for (const struct model_file *f = files.files; f < files.files + files.count; f++) {
+        if (strcmp(f->path, IGNORE_OWN_PATH) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void world_settle(void) {
@@ -703,13 +720,16 @@ void world_settle(void) {
     }
     for (int round = 0; round < SETTLING_ROUNDS; round++) {
         const uint64_t writes = oracle_counts.writes;
+        bool has_rules = false;
         remove_rules();
         for (size_t machine = 0; machine < MODEL_DISKS; machine++) {
-            if (run_sync(machine, false, true) != CLI_DONE && !w.setup.disks[machine].is_exfat) {
+            const int exit_code = run_sync(machine, false, true);
+            has_rules |= has_own_rules(machine);
+            if (exit_code != CLI_DONE && !w.setup.disks[machine].is_exfat && !has_own_rules(machine)) {
                 model_fail("a run without faults fails");
             }
         }
-        if (writes == oracle_counts.writes) {
+        if (writes == oracle_counts.writes && !has_rules) {
             oracle_check_converged();
             return;
         }
