@@ -43,6 +43,7 @@ static void reread_row(void *pass, uint64_t key, struct row_path path, const str
 /* The listing may have missed a file that was created while its directory was read. */
 static int read_local(struct two_way_pass *pass) {
     const struct tree_entries *local = &pass->up.source;
+    (void)ignore_poll(pass->sync);
     TRY(reread(pass, IGNORE_OWN_PATH));
     TRY(reread(pass, IGNORE_SHARED_PATH));
     EACH_IGNORE_FILE(file, &pass->sync->ignore.rules) {
@@ -260,7 +261,6 @@ int ignore_check_items(struct two_way_pass *pass) {
 int ignore_begin(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     pass->up_options.filter.next = pass->down_options.filter.next = &sync->ignore.rules.head;
-    (void)ignore_poll(sync);
     if (sync->root >= 0 && sync->ignore.marked_generation != sync->generation) {
         rows_each(&sync->base, BASE_AGREED, reread_row, pass);
     }
