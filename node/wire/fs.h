@@ -68,6 +68,7 @@ enum fs_op {
     FS_PATH_READ, /* data: struct fs_path_request (fs_path.h). Only nodes send it. */
     /* name: inodes -> data, number: struct fs_content of some of those that are plain files */
     FS_CONTENTS,
+    FS_FIRST_APPENDER, /* inode -> number: the lease that has its append lock, or 0 */
     FS_QUERIES,
 
     /* length: the permissions that a umask has removed, which a default ACL may grant unless FS_NO_INHERITANCE */
@@ -98,6 +99,9 @@ enum fs_op {
     FS_READER_SESSION,  /* as FS_SESSION, for a lease with FS_READER_LEASE */
     FS_READER_RECLAIM,  /* as FS_RECLAIM, for such a lease */
     FS_PREEMPT,         /* as FS_LOCK, but it ends the leases of the readers whose locks conflict */
+    /* inode -> number: a new lease, which joins the wait queue for the append lock; more: it is not the first */
+    FS_APPEND_LOCK,
+    FS_APPEND_UNLOCK, /* inode, lock: that lease, which ends */
     FS_CHANGES_END,
 
     /* A node serves these itself. */
@@ -108,7 +112,8 @@ enum fs_op {
     FS_STORE, /* inode, offset: a block's index, FS_WHOLE; data: patches -> data: struct fs_extent with a chunk */
     /* lease: the holder; offset: the last token; FS_WAITS, FS_RETURNS
      * -> data: the recalled inodes; number: a token that acknowledges them; more: no term has begun, so repeat */
-    FS_POLL
+    FS_POLL,
+    FS_DISCARD /* data: struct fs_extent from FS_STORE. It frees the chunks that no block has. */
 };
 
 enum fs_flag {
@@ -125,8 +130,19 @@ enum fs_flag {
     FS_RETURNS = 1024, /* the holder has given up all its leases, and its registration ends */
     FS_WITH_XATTR_NAMES = 2048,
     FS_WITH_SUBTREES = 4096,
-    FS_NO_INHERITANCE = 65536
+    FS_NO_INHERITANCE = 65536,
+    /* A swarm without FEATURE_MOUNT_RULES ignores the following flags in a change. */
+    /* FS_WRITE appends. It is refused unless `offset` is the file's size, and the append lock is free or belongs to the
+     * lease in `lock`. */
+    FS_AT_END = 131072,
+    FS_MAY_MOVE = 262144,  /* if the size is another, the group moves patches that fit to the end */
+    FS_ONE_MOUNT = 524288, /* the lock conflicts with every lock of another mount */
 };
+
+/* In the responses to these, `number` is 1 more than the bytes that still fit, or 0 if it is unknown. */
+static inline bool fs_reports_space(uint8_t op) {
+    return op == FS_LOOKUP || op == FS_CREATE || op == FS_SETATTR || op == FS_WRITE;
+}
 
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
 #define FS_REFUSALS(X)                                                                                 \
@@ -151,7 +167,8 @@ enum fs_flag {
     X(CHUNK_GONE, EIO)    /* a chunk was stored too long ago, and must be stored again */              \
     X(FOLD, EOPNOTSUPP)   /* some blocks need a new chunk from FS_STORE, without FS_WHOLE */           \
     X(PLAIN_TEXT, EACCES) /* only by path */                                                           \
-    X(UNINDEXED, ESTALE)  /* only with a scope */
+    X(UNINDEXED, ESTALE)  /* only with a scope */                                                      \
+    X(END_MOVED, EIO)     /* only with FS_AT_END */
 
 enum fs_refusal {
     FS_OK,
@@ -182,6 +199,8 @@ struct fs_inode {
     uint64_t orphaned_ms; /* without links: the group's time of the removal, or of the last FS_KEEP */
 };
 extern const struct schema fs_inode_schema;
+
+#define FS_UNSET_ROOT 1 /* as the `device` of a root whose mode and owner nobody has set */
 
 enum fs_set_part {
     FS_SET_MODE = 1,

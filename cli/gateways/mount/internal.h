@@ -17,9 +17,23 @@ struct invalidator {
     const struct libfuse *fuse;
     struct fuse_session *session;
     pthread_t thread;
-    int inodes[2];       /* a pipe to the thread */
-    int done_fd;         /* an eventfd that counts the inodes that it has handled */
+    int ranges[2];       /* a pipe to the thread */
+    int done_fd;         /* an eventfd that counts the ranges that it has handled */
     uint64_t sent, done; /* only the main thread uses these */
+};
+
+struct page_range {
+    uint64_t inode;
+    uint64_t offset, size; /* without a size, it ends with the file */
+};
+
+/* The kernel sends the writes of such a handle whole, and bypasses its pages. The number of a handle has this bit. */
+#define HANDLE_IS_DIRECT UINT64_C(1)
+#define APPENDED_FILES 64
+
+struct direct_append {
+    uint64_t inode, end;
+    uint64_t page_fills; /* the adapter's count at that time */
 };
 
 struct timed_reply {
@@ -47,7 +61,8 @@ struct kernel_request {
     struct fuse_file_info file;
     size_t size; /* of the reply, or of the write */
     uint64_t offset;
-    bool with_attributes, truncates;
+    bool with_attributes, truncates, appends;
+    struct page_range bypassed; /* the pages that a direct write has made stale; may have no inode */
     pid_t pid;
     uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
     bool has_ended;
@@ -69,9 +84,11 @@ struct fuse_adapter {
         struct shoal_op *op;
         uint64_t bytes, read_ms;
     } usable;
-    uint64_t size_blocks;          /* as statfs last reported it */
-    bool has_acls;                 /* the kernel enforces them */
-    struct log_writer *system_log; /* in the background */
+    uint64_t page_fills;                           /* counts the requests that may give the kernel a page */
+    struct direct_append appended[APPENDED_FILES]; /* the last one to a file, by its inode */
+    uint64_t size_blocks;                          /* as statfs last reported it */
+    bool has_acls;                                 /* the kernel enforces them */
+    struct log_writer *system_log;                 /* in the background */
     uint64_t logged_ms;
 };
 
@@ -87,9 +104,10 @@ static inline bool adapter_has_leases(const struct fuse_adapter *adapter) {
 /* invalidator.c. The first returns false with errno set. */
 bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session);
 /* Returns false if too many are waiting. */
-bool invalidator_add(struct invalidator *v, uint64_t inode);
-void invalidator_collect(struct invalidator *v); /* call when done_fd is readable */
-void invalidator_stop(struct invalidator *v);    /* after the kernel has ended the session */
+bool invalidator_add(struct invalidator *v, struct page_range range);
+void invalidator_collect(struct invalidator *v);                    /* call when done_fd is readable */
+void invalidator_wait(const struct invalidator *v, int timeout_ms); /* until done_fd is readable */
+void invalidator_stop(struct invalidator *v);                       /* after the kernel has ended the session */
 
 /* metrics.c. The first prints its error, and metrics_close must follow it in any case. */
 bool metrics_open(struct fuse_adapter *adapter);
@@ -103,7 +121,7 @@ void metrics_close(struct mount_metrics *m);
 void adapter_open_system_log(struct fuse_adapter *adapter);
 void adapter_close_system_log(struct fuse_adapter *adapter);
 void adapter_log(struct fuse_adapter *adapter, const char *format, ...) __attribute__((format(printf, 2, 3)));
-shoal_fs_drop adapter_drop_attributes; /* its context is the adapter */
+shoal_fs_drop adapter_drop_attributes, adapter_drop_pages; /* their context is the adapter */
 /* Starts the call. From the template it takes `req`, `reply` and the members that the reply needs. */
 void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call);
 void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle *handle);

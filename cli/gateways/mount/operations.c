@@ -28,7 +28,8 @@
 static _Thread_local struct fuse_adapter *adapter;
 
 static struct shoal_fs_handle *handle_of(const struct fuse_file_info *file) {
-    return file ? (struct shoal_fs_handle *)(uintptr_t)file->fh : NULL; // NOLINT(performance-no-int-to-ptr)
+    const uintptr_t address = file ? (uintptr_t)(file->fh & ~HANDLE_IS_DIRECT) : 0;
+    return (struct shoal_fs_handle *)address; // NOLINT(performance-no-int-to-ptr)
 }
 
 static void fail(fuse_req_t req, int error) {
@@ -77,10 +78,18 @@ static void on_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
          .data_size = strlen(target), .to = of_caller(req, S_IFLNK | 0777, 0));
 }
 
+static uint32_t access_of(const struct fuse_file_info *file) {
+    if ((file->flags & O_ACCMODE) == O_RDONLY) {
+        return 0;
+    }
+    return (file->flags & O_ACCMODE) == O_WRONLY ? SHOAL_FS_WRITES | SHOAL_FS_WRITE_ONLY : SHOAL_FS_WRITES;
+}
+
 static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *file) {
     struct shoal_fs_call call = {.kind = SHOAL_FS_CREATE, .inode = parent, .name = name, .to = of_caller(req, mode, 0)};
+    call.flags = access_of(file);
     if (!(file->flags & O_EXCL)) {
-        call.flags = SHOAL_FS_OR_OPEN | (file->flags & O_TRUNC ? SHOAL_FS_TRUNCATES : 0);
+        call.flags |= SHOAL_FS_OR_OPEN | (file->flags & O_TRUNC ? SHOAL_FS_TRUNCATES : 0);
     }
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file}, &call);
 }
@@ -236,9 +245,8 @@ static void on_removexattr(fuse_req_t req, fuse_ino_t inode, const char *name) {
 /* ---- content ---- */
 
 static void on_open(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
-    const uint32_t flags = (file->flags & O_ACCMODE) != O_RDONLY ? SHOAL_FS_WRITES : 0;
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file},
-                  &(struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode, .flags = flags});
+                  &(struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode, .flags = access_of(file)});
 }
 
 static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset, struct fuse_file_info *file) {
@@ -246,20 +254,34 @@ static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset,
     CALL(req, reply_data, .kind = SHOAL_FS_READ, .handle = handle_of(file), .offset = (uint64_t)offset, .length = size);
 }
 
+/* The kernel sends a write that begins inside a page which it has not read in two parts: to that page's end, and the
+ * rest. */
+static bool may_be_fragment(const struct fuse_file_info *file, uint64_t offset, size_t size) {
+    const uint64_t page = (uint64_t)getpagesize();
+    const bool uses_pages = !(file->fh & HANDLE_IS_DIRECT) && !(file->flags & O_DIRECT);
+    return uses_pages && offset % page != 0 && (offset + size) % page == 0;
+}
+
 /* The offset of an append is the kernel's cached size, which can be stale even after an open or a lock. So the call
  * carries SHOAL_FS_APPEND, and the library chooses the offset. */
 static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t size, off_t offset,
                      struct fuse_file_info *file) {
-    (void)inode;
+    struct kernel_request request = {.req = req, .reply = reply_write, .size = size};
     uint32_t flags = 0;
     if ((file->flags & O_APPEND) && !file->writepage) {
-        flags |= SHOAL_FS_APPEND;
+        flags |= SHOAL_FS_APPEND | (may_be_fragment(file, (uint64_t)offset, size) ? SHOAL_FS_FRAGMENT : 0);
     }
-    /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. */
-    if ((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) {
+    /* For a direct handle, the kernel removes no privileges, and older kernels drop no pages. */
+    if (file->fh & HANDLE_IS_DIRECT) {
+        flags |= SHOAL_FS_DROPS_CAPABILITY | (adapter->fuse.req_ctx(req)->uid != 0 ? SHOAL_FS_DROPS_SET_IDS : 0);
+        request.bypassed = (struct page_range){inode, (uint64_t)offset, size};
+    }
+    /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. It writes a
+     * mapping back at its end, which may follow the last close, and waits only for this reply. */
+    if (((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) || file->writepage) {
         flags |= SHOAL_FS_DURABLE;
     }
-    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_write, .size = size},
+    request_start(adapter, &request,
                   &(struct shoal_fs_call){.kind = SHOAL_FS_WRITE,
                                           .flags = flags,
                                           .handle = handle_of(file),

@@ -205,9 +205,13 @@ static bool note_read(struct mount_file *file, uint64_t offset, uint64_t length)
 
 void read_step(struct mount_call *call) {
     enum { STARTING, READING, CONFIRMING };
+    open_pages_add(call->file);
     if (call->stage == STARTING) {
         call->is_sequential = note_read(call->file, call->in.offset, call->in.length);
         call->stage = READING;
+    }
+    if (call->stage == READING && !call_await_appends(call)) {
+        return;
     }
     const int rc = call->stage == READING ? read_range(call) : 0;
     call->waits = rc == EAGAIN;

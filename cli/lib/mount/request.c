@@ -81,6 +81,16 @@ struct client_op *mount_request_on_files(struct mount *mount, struct fs_request 
     return op;
 }
 
+void mount_request_detached(struct mount *mount, const struct fs_request *request) {
+    for (size_t i = 0; i < MOUNT_DETACHED; i++) {
+        if (!mount->detached[i] || mount->detached[i]->status != CLIENT_PENDING) {
+            client_op_free(mount->detached[i]);
+            mount->detached[i] = mount_request(mount, &mount->op, request);
+            return;
+        }
+    }
+}
+
 int mount_take_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response) {
     if (!request) {
         return ERR_NOMEM;
@@ -249,6 +259,7 @@ bool call_send(struct mount_call *call, const struct fs_request *request) {
         call_fail(call, rc);
         return false;
     }
+    space_learn(call->mount, call->sent.op, call->response);
     const bool has_root = call->response->inode.number == FS_ROOT || call->response->directory.number == FS_ROOT;
     call->has_late_root |= has_root && call->sent_tick < call->mount->leases.dropped_tick;
     return true;
