@@ -119,7 +119,7 @@ void s3_list_buckets(struct s3_request *r) {
 
 /* ---- CreateBucket ----------------------------------------------------------------------------------------------- */
 
-/* bucket_created -> store_first_settings -> send_created. The state is the draft of the bucket. */
+/* [name_counted ->] bucket_created -> store_first_settings -> send_created. The state is the draft of the bucket. */
 
 static void send_created(struct s3_request *r) {
     s3_add_headerf(r, "Location", "/%s", r->bucket);
@@ -244,6 +244,40 @@ static bool accept_first_acl(struct s3_request *r, struct s3_bucket *draft) {
     return s3_acl_accept(r, draft, acl);
 }
 
+static void create_record(struct s3_request *r) {
+    const struct s3_bucket *draft = r->state;
+    const struct shoal_bucket_options *options =
+        SHOAL_OPTIONS(shoal_bucket_options, .owner = s3_key_id(r->caller), .object_lock = draft->record.object_lock);
+    s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
+}
+
+/* A bucket without a record ends with its last file, but its history remains. A new owner could erase that (I28). */
+static void name_counted(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct shoal_bucket *b;
+    status = shoal_bucket_next(op, &b);
+    if (status == SHOAL_PENDING) {
+        return;
+    }
+    if (status < 0 && status != SHOAL_ERR_NOT_FOUND) {
+        s3_fail_op(r, op, status);
+        return;
+    }
+    if (status == 0 && !s3_bucket_is_visible(b) && b->old_versions > 0 && b->history_ms > SHOAL_CHOSEN_HOUR_MS) {
+        s3_failf(r, S3_BucketAlreadyExists, "This name still has removed files; see 'shoal rm -r --now'.");
+        return;
+    }
+    s3_drop(r, op);
+    create_record(r);
+}
+
+static void create_if_unused(struct s3_request *r) {
+    if (s3_key_verdict(r->caller, r->bucket, "", S3_RIGHT_OWNER) == S3_ALLOWED) {
+        create_record(r);
+        return;
+    }
+    s3_follow(r, shoal_bucket_list(r->shoal, r->bucket), name_counted);
+}
+
 void s3_create_bucket(struct s3_request *r) {
     struct s3_refusal why;
     if (!is_signed(r)) {
@@ -266,9 +300,7 @@ void s3_create_bucket(struct s3_request *r) {
     } else if (!s3_bucket_may_create(r->caller, r->bucket, &why)) {
         s3_fail_as(r, &why);
     } else if (accept_first_acl(r, draft)) {
-        const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = s3_key_id(r->caller),
-                                                                   .object_lock = draft->record.object_lock);
-        s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
+        create_if_unused(r);
     }
 }
 
