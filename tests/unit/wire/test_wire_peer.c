@@ -95,7 +95,7 @@ TEST(test_ping) {
                            5,
                            30,
                            {12, {[2] = 200, [3] = 300, [4] = UINT64_MAX}},
-                           {HISTORY_MS, 1, UINT64_MAX, true}};
+                           {.shortened_ms = HISTORY_MS, .sums.kept_bytes = UINT64_MAX, .has_waiting_put = true}};
     struct peer_ping out;
     enum peer_kind kind;
     peer_ping_frame(&in, &b);
