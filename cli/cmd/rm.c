@@ -228,7 +228,7 @@ const struct cli_command command_rm = {
     .description =
         "By default a removed file stays readable for 30 days, and 'shoal undo' restores it; 'shoal bucket\n"
         "stat' shows the present time. To erase a secret, use --now, which also works after a plain rm.\n"
-        "It includes the names that a moved file has had in the same bucket.\n"
+        "A file that was moved also has an old version under its old name.\n"
         "If one name fails, rm continues with the next.\n\n"
         "In a bucket with versioning, rm adds a delete marker and keeps every version. Removing the marker\n"
         "with --version brings the file back. A version with an object lock cannot be removed.\n\n" FINDING_USAGE

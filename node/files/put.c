@@ -336,10 +336,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
         put_check_early(p);
     }
     if (params->size_hint > INLINE_MAX && params->size_hint != UINT64_MAX) {
-        const bool has_policy = put_has_policy(p); /* or else it comes while the first chunk arrives */
-        if (has_policy) {
-            put_check_size(p);
-        }
+        (void)put_has_policy(p); /* while the first chunk arrives */
     }
     return p;
 }

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "node/files/put_internal.h"
-#include "node/groups/health/history.h"
 
 /* Returns the outcome of a read of the name. A delete marker counts as no file. */
 static int version_of_response(int status, const uint8_t *response, size_t size, struct version *out) {
@@ -104,18 +103,4 @@ void put_check_early(struct files_put *p) {
         check_condition(p);
     }
     check_space(p);
-}
-
-/* Only the upload shows how much a file shrinks, so a stream and a bucket that compresses get their attempt. */
-void put_check_size(struct files_put *p) {
-    const struct storage_policy *policy = &p->writer.policy;
-    const uint64_t size = p->params.size_hint;
-    if (size <= INLINE_MAX || size == UINT64_MAX || policy->compression != COMPRESSION_NONE) {
-        return;
-    }
-    if (history_is_wasted_on(p->files->params.groups, size, policy->storage_class == STORAGE_CODED)) {
-        put_fail(p, ERR_NO_SPACE,
-                 "disk full: the file is larger than the whole swarm; add a node or raise a capacity, or if the file "
-                 "is mostly zeros, pipe it into 'shoal put - NAME'");
-    }
 }

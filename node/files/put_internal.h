@@ -149,7 +149,6 @@ int put_commit_move(struct files_put *p, const struct command *put, put_moved_cb
 
 /* ---- put_early.c ---- */
 void put_check_early(struct files_put *p);
-void put_check_size(struct files_put *p); /* once the policy is known */
 
 /* ---- put_target.c ---- */
 /* Fails the put if it would replace an SSE object. In any case it then calls `checked`, which must call put_unref. */

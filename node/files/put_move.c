@@ -1,6 +1,4 @@
 /* The transaction of a move, which commits a put and removes its source. Either may lie in a tree. */
-#include <string.h>
-
 #include "node/files/put_internal.h"
 #include "node/files/tree_internal.h"
 
@@ -25,19 +23,6 @@ static struct command removal_of(const struct files_put *p, struct buf *data) {
                                      .fence = p->params.fence}};
 }
 
-/* Another bucket keeps its old versions by its own rules and rights, so only a move within a bucket has an origin. */
-static struct space_bytes origin_of(const struct files_put *p, const struct command *removal, uint8_t out[ORIGIN_MAX]) {
-    const struct name *from = &p->source.name;
-    const bool leaves_version = removal->kind == COMMAND_NAME_RM && removal->u.rm.removal == REMOVAL_KEEPS;
-    if (!leaves_version || strcmp(from->bucket, p->name.bucket) != 0 ||
-        !groups_has_feature(p->files->params.groups, FEATURE_HISTORY)) {
-        return (struct space_bytes){0};
-    }
-    memcpy(out, p->source.version.bytes, VERSION_SIZE);
-    memcpy(out + VERSION_SIZE, from->key, from->key_size);
-    return (struct space_bytes){out, VERSION_SIZE + from->key_size};
-}
-
 static void move_ended(void *ctx, int status, uint32_t which, const struct command_result *results) {
     struct files_put *p = ctx;
     const bool is_gone = status == ERR_PRECONDITION || status == ERR_NOT_FOUND || status == ERR_LAYOUT;
@@ -48,15 +33,11 @@ static void move_ended(void *ctx, int status, uint32_t which, const struct comma
 int put_commit_move(struct files_put *p, const struct command *put, put_moved_cb *done) {
     struct command parts[MOVE_PARTS];
     struct buf data = {0};
-    uint8_t origin[ORIGIN_MAX];
     CHECK(p->moves);
     p->moved = done;
     p->put_part = put->kind == COMMAND_FS ? 0 : 1;
     parts[p->put_part] = *put;
     parts[1 - p->put_part] = removal_of(p, &data);
-    if (put->kind == COMMAND_NAME_PUT) {
-        parts[1].u.put.origin = origin_of(p, &parts[0], origin);
-    }
     const int rc = txns_commit(p->files->params.txns, parts, MOVE_PARTS, move_ended, p);
     buf_release(&data);
     return rc;

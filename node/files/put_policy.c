@@ -37,7 +37,6 @@ static void lookup_ended(struct files_put *p) {
         return;
     }
     p->policy = POLICY_KNOWN;
-    put_check_size(p);
     if (p->is_in_fs && depends_on_layout(p) && p->stays_flat) {
         put_fail(p, ERR_LAYOUT, NULL);
     } else if (p->is_in_fs && depends_on_layout(p) && p->state <= PUT_DRAINING) {

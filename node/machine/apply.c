@@ -86,7 +86,6 @@ int machine_apply(struct txn *txn, const struct machine_arc *arc, struct machine
     }
 
     buf_init(&context.row, MACHINE_ROW_MAX);
-    buf_init(&context.origins, MACHINE_ROW_MAX);
     size_t mark = result->size;
     bool waits = false;
     txn_bound_scans(txn, arc->root ? UINT64_MAX : arc->last);
@@ -98,7 +97,6 @@ int machine_apply(struct txn *txn, const struct machine_arc *arc, struct machine
     }
     txn_bound_scans(txn, UINT64_MAX);
     buf_release(&context.row);
-    buf_release(&context.origins);
 
     if (apply_tolerates_corruption(&context, rc)) {
         result->size = mark;

@@ -28,7 +28,6 @@ struct apply_context {
     enum apply_phase phase;
     struct machine_effects *effects;
     struct buf row;             /* Scratch buffer for the next row value. */
-    struct buf origins;         /* Of the versions that the command has deleted; see ORIGIN_MAX. */
     struct client_value client; /* For an exactly-once command: its client's row before the command. */
 };
 
@@ -160,10 +159,7 @@ int machine_old_versions_exist(struct apply_context *context, const struct bucke
 /* Deletes some undo versions of a partition that has no retained ones. */
 int machine_old_versions_erase(struct apply_context *context, struct bucket_partition *partition, bool *ret_more);
 
-/* version_remove.c: the first collects the origin of a deleted version, and the second responds with all of them. */
-void machine_origin_note(struct apply_context *context, const struct name_head *head);
-int machine_origins_report(const struct apply_context *context, struct command_result *result);
-/* NAME_RM with a version. */
+/* version_remove.c: NAME_RM with a version. */
 int machine_remove_version(struct apply_context *context, const struct command *command, struct command_result *result);
 
 /* clients.c: exactly-once execution, after Lee et al., "Implementing Linearizability at Large Scale and Low Latency"

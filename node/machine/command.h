@@ -88,10 +88,6 @@ enum deletion_undo {
     DELETION_ERASES_UNDO /* It only erases some, if nothing else would refuse the deletion. */
 };
 
-/* A version that a move within its bucket has created has an origin: the id and then the key of the version that stays
- * under the old name. A command that erases versions on request responds with their origins, as CBOR byte strings. */
-#define ORIGIN_MAX (VERSION_SIZE + NAME_KEY_MAX)
-
 /* The commands, in the order of their numbers. Numbers are sent to peers and stored in logs, so add new commands at the
  * end and never reuse one. Each command's row (command_row_internal.h) is in the file of its family. */
 #define COMMANDS(X)                                                                                                    \
@@ -221,9 +217,8 @@ struct command {
             struct fence fence;
             bool as_object; /* See OBJECTS.md. */
             struct upload_completion completes;
-            bool needs_key;            /* The bucket must have the key of the file's seal. */
-            struct space_bytes origin; /* See ORIGIN_MAX. */
-        } put;                         /* With the name of an upload's record or part, it stores that row. */
+            bool needs_key; /* The bucket must have the key of the file's seal. */
+        } put;              /* With the name of an upload's record or part, it stores that row. */
         struct {
             struct name name;            /* The name of the upload's record. */
             bool aborts;                 /* If false, an open upload ends only if it is idle. */
@@ -465,7 +460,6 @@ struct command_result {
     };
     union {                          /* These point into the input. */
         struct space_bytes response; /* SPACE_TXN: for space_response_decode. FS: an fs_response. */
-        struct space_bytes origins;  /* NAME_RM, OLD_VERSION_DROP: see ORIGIN_MAX. */
         struct space_bytes holder;   /* ERR_BUSY: the txn_intent of the prepared transaction that conflicts, if any. */
     };
 };
@@ -643,8 +637,7 @@ struct name_row {
     uint32_t chunk_count;
     struct chunk_ref *chunks; /* Points into the caller's array. */
     struct attributes attributes;
-    bool is_history;           /* An undo version that a command with `keeps_history` has ended. */
-    struct space_bytes origin; /* See ORIGIN_MAX. It points into the input. */
+    bool is_history; /* An undo version that a command with `keeps_history` has ended. */
 };
 void name_row_encode(const struct name_row *row, struct buf *out);
 int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out);

@@ -277,10 +277,6 @@ void scenario_undo_thinned(struct script *s) {
 
 /* ---- erasing ----------------------------------------------------------------------------------------------------- */
 
-static void erase(struct sim_fixture *d, const char *name) {
-    expect_done(d, name, request(d, PERSON, name, (struct user_request){.kind = USER_REMOVE, .now = true}));
-}
-
 /* Returns the version under the new name. */
 static struct stored_file move(struct sim_fixture *d, struct stored_file file, const char *to) {
     transfer(d, USER_MOVE, file.name, to);
@@ -288,30 +284,6 @@ static struct stored_file move(struct sim_fixture *d, struct stored_file file, c
     memcpy(file.version, d->response->version, sizeof(file.version));
     fixture_run_for(d, LIVED_MS);
     return file;
-}
-
-void scenario_undo_erase_moved(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &roomy);
-    const struct stored_file unmoved = store(d, PERSON, "undo/a", SMALL);
-    const struct stored_file first = store(d, PERSON, "undo/a", SMALL), between = move(d, first, "undo/b");
-    const struct stored_file replaced = move(d, between, "undo/c");
-    const struct stored_file second = store(d, PERSON, "undo/a", 100), last = move(d, second, "undo/c");
-    expect_kept(d, &first, "after two moves");
-    expect_kept(d, &replaced, "after a move onto it");
-    erase(d, last.name);
-    expect_gone(d, &first, "although the file was erased two moves later");
-    expect_gone(d, &between, "although the file was erased after a move");
-    expect_gone(d, &second, "although the file was erased after a move");
-    expect_kept(d, &unmoved, "although it was never moved");
-
-    const struct stored_file returned = store(d, PERSON, "undo/d", SMALL), copy = move(d, returned, "undo/e");
-    restore(d, &returned);
-    erase(d, copy.name);
-    expect_kept(d, &returned, "although it is current again");
-    const struct stored_file exported = store(d, PERSON, "undo/f", SMALL);
-    erase(d, move(d, exported, "other/f").name);
-    expect_kept(d, &exported, "after an erasure in another bucket");
-    fixture_end(d);
 }
 
 void scenario_undo_bucket_deleted(struct script *s) {
@@ -391,18 +363,6 @@ void scenario_undo_tree_put_waits(struct script *s) {
     const uint64_t refusals =
         s->failed ? 0 : node_metrics(swarm_node(&d->stage.swarm, 1)->node)->disk_refusals[DISK_CHUNKS];
     script_expect(s, refusals < REFUSALS_MAX, "the waiting put keeps sending to a full disk");
-    fixture_end(d);
-}
-
-void scenario_undo_oversized_put(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &tight);
-    create_bucket(d, "tree", LAYOUT_FS);
-    const struct stored_file file = leave(d, PERSON, "undo/a", SMALL);
-    struct user_request q = {.kind = USER_PUT, .size = DISK_BYTES, .content = 1}; /* It announces its size. */
-    script_expect(s, request(d, PERSON, "undo/b", q)->status == ERR_NO_SPACE, "a put that cannot fit is not refused");
-    script_expect(s, request(d, PERSON, "tree/b", q)->status == ERR_NO_SPACE, "a put that cannot fit is not refused");
-    fixture_run_for(d, NOTICED_MS);
-    expect_kept(d, &file, "after a put that could never fit");
     fixture_end(d);
 }
 

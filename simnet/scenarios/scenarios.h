@@ -318,10 +318,8 @@
     X(undo_rebuild, "undo-rebuild", "a rebuild or a drain fits only without the old versions")                         \
     X(undo_wrong_capacity, "undo-wrong-capacity", "I10, one node gets far too small a capacity")                       \
     X(undo_drain_to_one, "undo-drain-to-one", "a node that drains must expire the old versions that it leads")         \
-    X(undo_erase_moved, "undo-erase-moved", "the erasure of a moved file includes its earlier names")                  \
     X(undo_bucket_deleted, "undo-bucket-deleted", "I28, the next bucket of a name has no old versions")                \
     X(undo_tree_put_waits, "undo-tree-put-waits", "a put needs the space of a file that a file system has just lost")  \
-    X(undo_oversized_put, "undo-oversized-put", "a put is larger than the whole swarm")                                \
     X(undo_hour_last, "undo-hour-last", "space is low, but a program's version is the newest")                         \
     X(undo_full_verdict, "undo-full-verdict", "a disk is full of old versions that are about to expire")               \
     X(undo_half_own_disk, "undo-half-own-disk", "I10, another program fills a disk that was half full")                \

@@ -172,19 +172,12 @@ must rm --now quota/file
 has "rm --now erases them, also after a plain rm" quota/file ""
 must bucket rm quota
 
-for bucket in docs sealed; do
-    write secret "$bucket/first"
-    must mv "$bucket/first" "$bucket/next"
-    must mv "$bucket/next" "$bucket/last"
-    must rm "$bucket/last"
-    must rm --now "$bucket/last"
-    has "rm --now erases a moved file under its first name" "$bucket/first" ""
-done
-write secret docs/before
-must mv docs/before docs/after/file
-must rm docs/after/file
-must rm -r --now docs/after/
-has "so does rm -r --now" docs/before ""
+write secret docs/first
+must mv docs/first docs/last
+must rm --now docs/last
+has "rm --now erases only the names that it is given" docs/first secret
+must rm --now docs/first
+has "the old name of a moved file can be erased too" docs/first ""
 
 for bucket in passed kept; do
     must bucket create "$bucket"
@@ -203,6 +196,15 @@ is_not_empty kept
 has "a chosen retention prevents the deletion" kept/file secret
 must rm -r --now kept/
 s3 DELETE kept
+
+must key allow program --create-buckets
+write secret unrecorded/file
+must rm unrecorded/file
+is_taken() { s3_request PUT unrecorded | grep -q 'still has removed files'; }
+wait_for 30 "a key without rights on a name does not get its history" is_taken
+has "the history stays" unrecorded/file secret
+must rm -r --now unrecorded/
+s3 PUT unrecorded
 
 # --- a new master key -----------------------------------------------------------------------------------------------
 

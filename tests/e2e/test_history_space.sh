@@ -22,15 +22,12 @@ expect 0 "a put into it" put 2 "$work/file" tree/file
 expect 0 "a snapshot" shoal 2 snapshot create tree held
 wait_for 60 "the file counts as used space" free_is '< 120000000'
 expect 0 "a removal" shoal 2 rm tree/file
-! until_true 4 free_is '> 120000000' || fail "a file that a snapshot holds counts as free space"
+stays_used() { # A tree stages a put as a removed file, which the estimate can show for some seconds afterwards.
+    ! until_true 4 free_is '> 120000000'
+}
+wait_for 40 "a file that a snapshot holds does not count as free space" stays_used
 expect 0 "the removal of the snapshot" shoal 2 snapshot rm tree held
 wait_for 30 "the removed file counts as free space" free_is '> 120000000'
 
-head -c 300M /dev/zero >"$work/image"
-refused 1 'larger than the whole swarm' "a put that can never fit" put 2 "$work/image" docs/image
-expect 0 "it has cost no old version" shoal 2 undo tree/file
-head -c 300M "$work/image" | put 2 - docs/image || fail "its zeros do not fit through a pipe"
-ok "the remedy works"
-
 truncate -s 400M "$work/sparse"
-expect 0 "a sparse file of that size is stored" put 2 "$work/sparse" docs/sparse
+expect 0 "old versions refuse no sparse file that is larger than the swarm" put 2 "$work/sparse" docs/sparse

@@ -344,9 +344,6 @@ bool upload_offers_digests(struct shoal *shoal, uint64_t size) {
 
 int upload_send(struct upload *u, struct shoal_change_options *options, upload_supplier *supply, void *ctx) {
     options->offer_digests |= upload_offers_digests(u->shoal, options->expected_size);
-    if (u->opened.st_blocks * STAT_BLOCK_SIZE < u->opened.st_size / 2) {
-        options->expected_size = 0; /* A file that is mostly holes may fit, even if it is larger than the swarm. */
-    }
     struct upload_sending s = {.progress = u->progress, .op = shoal_put(u->shoal, u->name, options)};
     if (!options->rewindable) {
         /* An empty write sends the request at once, so that a refusal need not wait for the pipe's first block. */

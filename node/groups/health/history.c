@@ -290,25 +290,6 @@ static void review_space(struct groups *g) {
     h->coded_bytes = MIN(arc.coded_bytes, most_bytes * groups_placed_k(g, GROUPS_ROOT + 1));
 }
 
-/* An upper bound of the bytes that one copy of all files can have. Nodes that are too small take fewer arcs. */
-static uint64_t measure_swarm_bytes(const struct groups *g) {
-    const uint32_t *nodes = NULL;
-    uint64_t all_bytes = 0, largest_bytes = 0;
-    uint32_t holders = 0;
-    for (size_t i = 0; i < members_count(g->members); i++) {
-        const struct member *row = members_at(g->members, i);
-        if (holds_share(g, row)) {
-            const uint64_t bytes =
-                MIN(saturating_sub(row->capacity, disk_budget_reserve(row->capacity)), NODE_BYTES_MAX);
-            all_bytes += bytes;
-            largest_bytes = MAX(largest_bytes, bytes);
-            holders++;
-        }
-    }
-    const uint32_t copies = MIN(groups_placed(g, GROUPS_ROOT + 1, &nodes), holders);
-    return copies > 0 ? MAX(all_bytes / copies, largest_bytes) : UINT64_MAX;
-}
-
 /* ---- public functions -------------------------------------------------------------------------------------------- */
 
 void history_review(struct groups *g) {
@@ -382,14 +363,6 @@ uint64_t history_grew_ms(const struct groups *g) {
 
 void history_note_waiting_put(struct groups *g) {
     g->history.waits_until_ms = now_ms(g) + WAITING_MS;
-}
-
-bool history_is_wasted_on(const struct groups *g, uint64_t size, bool is_coded) {
-    if (!history_may_free(g, 1) || !g->members || !g->placement) {
-        return false;
-    }
-    const uint8_t k = is_coded ? groups_placed_k(g, GROUPS_ROOT + 1) : 0;
-    return size / MAX(k, 1) > measure_swarm_bytes(g);
 }
 
 void history_set_sums(struct groups *g, const struct history_sums *sums) {

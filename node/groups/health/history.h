@@ -29,8 +29,6 @@ bool history_is_giving_way(const struct groups *g);
 bool history_may_free(const struct groups *g, uint64_t size); /* Whether old versions may soon free `size` bytes. */
 uint64_t history_grew_ms(const struct groups *g);             /* When the sum of old versions last rose. */
 void history_note_waiting_put(struct groups *g);              /* The pings show that for a short time. */
-/* Whether a file is larger than the whole swarm, so that an attempt to store it would only expire old versions. */
-bool history_is_wasted_on(const struct groups *g, uint64_t size, bool is_coded);
 
 /* Sets the sums for the arcs that this node leads. */
 void history_set_sums(struct groups *g, const struct history_sums *sums);

@@ -76,11 +76,7 @@ int current_retain(struct apply_context *context, const struct name *name, const
 int current_discard(struct apply_context *context, const struct name *name, const struct current *now,
                     struct bucket_partition *partition) {
     const bool has_row = uncount(now, partition);
-    if (!has_row) {
-        return 0;
-    }
-    machine_origin_note(context, &now->head);
-    if (now->head.is_inline) {
+    if (!has_row || now->head.is_inline) {
         return 0;
     }
     return machine_outbox_add(context, name, &now->head.version, now->head.chunks);

@@ -21,9 +21,8 @@ static struct system_part system_of(const struct apply_context *context, const s
     return system;
 }
 
-/* With versioning, the old name retains its version, which only a request for that version may erase. */
 static int write_name(struct apply_context *context, const struct command *command, const struct system_part *system,
-                      const struct bucket_record *record, const struct row_key *key) {
+                      const struct row_key *key) {
     const struct name *name = &command->u.put.name;
     struct name_row row = {
         .key_size = name->key_size,
@@ -37,9 +36,6 @@ static int write_name(struct apply_context *context, const struct command *comma
         .chunks = command->u.put.chunks,
         .attributes = command->u.put.attributes,
     };
-    if (record->versioning == VERSIONING_OFF) {
-        row.origin = command->u.put.origin;
-    }
     row.attributes.system = *system;
     memcpy(row.key, name->key, name->key_size);
     name_row_encode(&row, &context->row);
@@ -199,7 +195,7 @@ static int put_upload_row(struct apply_context *context, const struct command *c
     system.flags = 0;
     system.revision = 0;
     TRY(machine_upload_add(context, command, partition));
-    TRY(write_name(context, command, &system, &partition->value.record, key));
+    TRY(write_name(context, command, &system, key));
     return machine_partition_put(context, partition);
 }
 
@@ -217,7 +213,7 @@ static int store_version(struct name_put *put, const struct system_part *system,
         TRY(retained_drop(context, name, &null, partition));
     }
 
-    TRY(write_name(context, command, system, &partition->value.record, &put->key));
+    TRY(write_name(context, command, system, &put->key));
     partition->value.count.names++;
     partition->value.count.bytes += command->u.put.size;
     if (completes_upload(command)) {
@@ -332,9 +328,6 @@ static const struct field completion_fields[] = {F_FIXED(struct upload_completio
 static const struct schema completion_schema = {SCHEMA(struct upload_completion, completion_fields)};
 
 static bool put_valid(const struct command *command) {
-    if (command->u.put.origin.size > 0 && command->u.put.origin.size <= VERSION_SIZE) {
-        return false;
-    }
     return !completes_upload(command) || !name_is_upload(&command->u.put.name);
 }
 
@@ -355,7 +348,6 @@ static const struct command_optional put_later_fields[] = {
     {F_STRUCT(struct command, u.put.completes, completion_schema), completes_upload},
     {F_BOOL(struct command, u.put.needs_key), NULL},
     {F_BOOL(struct command, keeps_history), NULL},
-    {F_BYTES(struct command, u.put.origin.bytes, u.put.origin.size, ORIGIN_MAX), NULL},
     COMMAND_LATER_END};
 
 static uint64_t put_since_ms(const struct command *command) {

@@ -155,7 +155,6 @@ static int name_rm(struct apply_context *context, const struct command *command,
 
     if (command->u.rm.removal == REMOVAL_NOW) {
         TRY(purge(context, name, &now, &partition));
-        TRY(machine_origins_report(context, result));
     } else {
         TRY(remove_current(context, command, &now, &partition, result));
     }

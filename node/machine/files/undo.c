@@ -61,10 +61,7 @@ int machine_old_versions_forget(struct apply_context *context, const struct name
     /* A corrupt row is deleted too, but its size is unknown, so the partition's counts may now be wrong. */
     if (rc != 0) {
         partition->unsure = true;
-        return apply_del_row(context, TABLE_OLD_VERSIONS, key);
-    }
-    machine_origin_note(context, &head);
-    if (!head.is_inline) {
+    } else if (!head.is_inline) {
         TRY(machine_outbox_add(context, name, &head.version, head.chunks));
     }
     return apply_del_row(context, TABLE_OLD_VERSIONS, key);

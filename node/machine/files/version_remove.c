@@ -16,17 +16,6 @@ struct version_removal {
     uint64_t lock_date_ms;     /* Of the current version; see machine_lock_date. */
 };
 
-void machine_origin_note(struct apply_context *context, const struct name_head *head) {
-    if (head->origin.size > 0) {
-        cbor_put_bytes(&context->origins, head->origin.bytes, head->origin.size);
-    }
-}
-
-int machine_origins_report(const struct apply_context *context, struct command_result *result) {
-    result->origins = (struct space_bytes){context->origins.bytes, context->origins.size};
-    return context->origins.error;
-}
-
 /* Finds the retained version that the removal makes current. There is none if the current version stays, or if the
  * newest remaining one is a delete marker. */
 static int find_successor(struct apply_context *context, const struct name *name, struct version_removal *removal) {
@@ -127,7 +116,6 @@ static int remove_undo(struct apply_context *context, const struct command *comm
     }
     result->version = command->u.rm.version;
     TRY(machine_old_versions_forget(context, name, &key, &removal->partition));
-    TRY(machine_origins_report(context, result));
     return machine_partition_put(context, &removal->partition);
 }
 
@@ -177,9 +165,6 @@ int machine_remove_version(struct apply_context *context, const struct command *
         TRY(remove_current(context, command, &removal));
     } else {
         TRY(retained_drop(context, name, &removal.target, &removal.partition));
-    }
-    if (command->u.rm.removal == REMOVAL_NOW) {
-        TRY(machine_origins_report(context, result));
     }
     if (removal.successor.exists) {
         TRY(promote(context, command, &removal));
@@ -236,7 +221,6 @@ static int old_version_drop(struct apply_context *context, const struct command 
     }
     TRY(machine_partition_get(context, name->bucket, name->bucket_size, name_partition(name), &partition));
     TRY(machine_old_versions_forget(context, name, &key, &partition));
-    TRY(machine_origins_report(context, result));
     return machine_partition_put(context, &partition);
 }
 

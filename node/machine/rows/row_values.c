@@ -6,11 +6,10 @@
 #include "node/machine/rows/rows_internal.h"
 #include "node/wire/peer.h"
 
-#define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* Up to four optional items precede the content. */
+#define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* The attributes, the system part and a flag may precede the content. */
 #define NAME_ATTRIBUTES_FIELDS (NAME_ROW_FIELDS + 1)
 #define NAME_SYSTEM_FIELDS (NAME_ROW_FIELDS + 2)
 #define NAME_HISTORY_FIELDS (NAME_ROW_FIELDS + 3) /* from protocol 16 on */
-#define NAME_ORIGIN_FIELDS (NAME_ROW_FIELDS + 4)  /* likewise */
 #define OUTBOX_FIELDS (FIELDS_NAME + 1)
 #define BUCKET_FIELDS 6
 #define BUCKET_RECORD_FIELDS 9 /* Later fields are omitted while they are blank. */
@@ -44,9 +43,6 @@ static int decode(const struct schema *schema, struct slice value, void *out) {
 /* ---- NAMES ---- */
 
 static unsigned name_fields(const struct name_head *head) {
-    if (head->origin.size > 0) {
-        return NAME_ORIGIN_FIELDS;
-    }
     if (head->is_history) {
         return NAME_HISTORY_FIELDS;
     }
@@ -75,16 +71,13 @@ static void put_head(const struct name_head *head, struct buf *out) {
         schema_encode(&system_schema, &head->attributes.system, out);
     }
     if (fields >= NAME_HISTORY_FIELDS) {
-        cbor_put_bool(out, head->is_history);
-    }
-    if (fields >= NAME_ORIGIN_FIELDS) {
-        cbor_put_bytes(out, head->origin.bytes, head->origin.size);
+        cbor_put_bool(out, true);
     }
 }
 
 /* Reads up to the content. */
 static void get_head(struct cbor_reader *reader, struct name_head *out) {
-    uint64_t fields = cbor_get_array(reader, NAME_ORIGIN_FIELDS);
+    uint64_t fields = cbor_get_array(reader, NAME_HISTORY_FIELDS);
     cbor_require(reader, fields >= NAME_ROW_FIELDS);
     *out = (struct name_head){0};
     out->key = cbor_get_text(reader, NAME_KEY_MAX, &out->key_size);
@@ -99,14 +92,10 @@ static void get_head(struct cbor_reader *reader, struct name_head *out) {
     if (fields == NAME_SYSTEM_FIELDS) {
         fields_get_system(reader, &out->attributes.system);
     }
-    if (fields >= NAME_HISTORY_FIELDS) {
+    if (fields == NAME_HISTORY_FIELDS) {
         schema_get_array(&system_schema, reader, &out->attributes.system); /* It may be blank here. */
         out->is_history = cbor_get_bool(reader);
-        cbor_require(reader, out->is_history || fields == NAME_ORIGIN_FIELDS);
-    }
-    if (fields == NAME_ORIGIN_FIELDS) {
-        out->origin.bytes = cbor_get_bytes(reader, ORIGIN_MAX, &out->origin.size);
-        cbor_require(reader, out->origin.size > VERSION_SIZE);
+        cbor_require(reader, out->is_history);
     }
     cbor_require(reader, fields != NAME_ATTRIBUTES_FIELDS || attributes_are_known(&out->attributes));
 }
@@ -119,8 +108,7 @@ void name_row_encode(const struct name_row *row, struct buf *out) {
                                    .modified_ms = row->modified_ms,
                                    .digest = row->digest,
                                    .attributes = row->attributes,
-                                   .is_history = row->is_history,
-                                   .origin = row->origin};
+                                   .is_history = row->is_history};
     const struct content content = {
         .is_inline = row->is_inline,
         .bytes = row->bytes,
@@ -151,8 +139,7 @@ int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, 
                              .chunk_count = content.chunk_count,
                              .chunks = content.chunks,
                              .attributes = head.attributes,
-                             .is_history = head.is_history,
-                             .origin = head.origin};
+                             .is_history = head.is_history};
     memcpy(out->key, head.key, head.key_size);
     return 0;
 }

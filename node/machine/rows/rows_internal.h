@@ -126,7 +126,6 @@ struct name_head {
     struct digest digest;
     struct attributes attributes;
     bool is_history;
-    struct space_bytes origin;
     bool is_inline;
     struct slice chunks;  /* If not inline: the encoded chunk list. */
     struct slice content; /* Both content items. */

@@ -60,8 +60,6 @@ static void golden_history_commands(struct golden *g) {
     struct command c = {
         .kind = COMMAND_NAME_PUT, .keeps_history = true, .u.put = {name, version_of(1), .is_inline = true}};
     golden_command(g, "name-put-history", &c);
-    c.u.put.origin = (struct space_bytes){(const uint8_t *)"0123456789abcdefkey", VERSION_SIZE + 3};
-    golden_command(g, "name-put-origin", &c);
     c = (struct command){.kind = COMMAND_BUCKET_CHANGE, .u.bucket = {.bucket = name, .undo = DELETION_ERASES_UNDO}};
     c.u.bucket.change = (struct bucket_change){.action = BUCKET_DELETE, .record.created_ms = 1};
     golden_command(g, "bucket-erase-undo", &c);
@@ -772,12 +770,12 @@ static void corrupt(uint8_t family, const char *name, const uint8_t *bytes, size
 TEST(test_encodings_are_as_checked_in) {
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 148);
+    assert_int_equal(g.count, 147);
     assert_int_equal(g.faults, 0);
 }
 
 TEST(test_commands_withstand_corruption) {
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 148);
+    assert_int_equal(g.count, 147);
 }
