@@ -70,6 +70,45 @@ static void read_during_commit(struct mounted *a, struct mounted *b) {
     script_expect(a->d->script, ends_with(a, "b4;a4;"), "a cached block gets an append at its old place");
 }
 
+static int overwrite_at_once(struct mounted *m, uint64_t offset, const char *text) {
+    return call_cached(
+        m, (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .offset = offset, .data = text, .data_size = strlen(text)});
+}
+
+/* A appends and updates a header, while B sets the size of the file. Returns with A's writes committed. */
+static void append_with_header(struct mounted *a, struct mounted *b, const char *name, uint64_t size) {
+    struct script *s = a->d->script;
+    a->handle = b->handle = NULL;
+    const struct shoal_fs_result created = call(a, on_name(SHOAL_FS_CREATE, name));
+    a->handle = created.handle;
+    open_file(b, created.stat.inode);
+    (void)append_text(a, "0....;", SHOAL_FS_DURABLE);
+    (void)append_text(a, "a1;", 0);
+    script_expect(s, overwrite_at_once(a, 0, "1") == 0, "an overwrite waits for the commit of an append");
+    script_expect(s, call_cached(a, appending("a2;", 3, 0)) == 0, "an append waits for the commit of an overwrite");
+    script_expect(s, overwrite_at_once(a, 2, "234:") == 0, "a second overwrite waits");
+    (void)call(b, (struct shoal_fs_call){
+                      .kind = SHOAL_FS_SETATTR, .inode = created.stat.inode, .parts = SHOAL_FS_SIZE, .to.size = size});
+    script_expect(s, call(a, sync_call).error == 0 && size_of(b) == size + 6, "a header changes the size of appends");
+}
+
+static void check_headers(struct mounted *a, struct mounted *b) {
+    struct script *s = a->d->script;
+    append_with_header(a, b, "same", 6);
+    script_expect(s, ends_with(b, "1.234:a1;a2;"), "a header is lost among appends");
+    append_with_header(a, b, "longer", FS_BLOCK - 2);
+    script_expect(s, reads(b, 0, "1.234:\0", 7) && ends_with(b, "a1;a2;"), "a header moves with the appends");
+    append_with_header(a, b, "shorter", 3);
+    script_expect(s, ends_with(b, "1.2a1;a2;"), "a header tears the appends after a truncation");
+
+    append_with_header(a, b, "inside", 6);
+    (void)append_text(a, "a3;", 0);
+    (void)append_text(b, "b1;", SHOAL_FS_DURABLE);
+    (void)call(a, (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .offset = 12, .data = "B", .data_size = 1});
+    (void)call(a, sync_call);
+    script_expect(s, ends_with(b, "a2;B1;a3;"), "a write at the guessed place of an append moves with it");
+}
+
 static void check_unfinished_upgrade(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .protocol_cap = PROTOCOL_OLDEST});
@@ -120,6 +159,7 @@ void scenario_mount_appends(struct script *s) {
     (void)call(&a, sync_call);
     script_expect(s, size_of(&b) == FS_BLOCK + 4 && ends_with(&b, "across;"),
                   "the end of a block tears a moved append");
+    check_headers(&a, &b);
     fixture_end(d);
     check_unfinished_upgrade(s);
 }

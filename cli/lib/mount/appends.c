@@ -84,7 +84,10 @@ int call_append(struct mount_call *call) {
         return ENOMEM;
     }
 
-    batch->appends = true;
+    if (!batch->appends) {
+        batch->appends = true;
+        batch->append_from = offset;
+    }
     file_written(file, offset + size, call->in.now_ns);
     end_fragment(file);
     if (is_fragment) {
@@ -97,13 +100,24 @@ int call_append(struct mount_call *call) {
     return 0;
 }
 
+/* A program may update a header between its appends. Overwrites of one block still leave the batch a single commit,
+ * but the group cannot move it, so they do not join it beside a rival. */
+bool appends_take_overwrite(const struct mount_file *file, uint64_t offset, uint32_t size) {
+    const struct write_batch *batch = file->dirty;
+    if (file->has_rival || offset + size > batch->append_from) {
+        return false;
+    }
+    const uint64_t start = batch_start(batch);
+    return start == batch->append_from || start / FS_BLOCK == offset / FS_BLOCK;
+}
+
 /* ---- reading ---- */
 
 static bool may_cover(const struct mount_call *call, const struct write_batch *batch) {
     if (batch->count == 0 || !batch->appends) {
         return false;
     }
-    const uint64_t start = MIN(batch_start(batch), call->file->inode.size);
+    const uint64_t start = MIN(batch->append_from, call->file->inode.size);
     return call->in.length > saturating_sub(start, call->in.offset);
 }
 
@@ -135,18 +149,33 @@ bool appends_may_proceed(struct mount_file *file) {
     return true;
 }
 
+/* Adds a block of the batch as it was laid out at `old_from`. An overwrite beyond the new end counts as having come
+ * before the truncation that has caused that end. */
+static int move_block(struct mount_file *file, struct write_batch *batch, const struct dirty_block *block,
+                      uint64_t old_from) {
+    struct space_bytes rest = fs_bytes_of(&block->patches);
+    for (struct fs_patch patch; fs_patches_next(&rest, &patch);) {
+        const uint64_t at = block->index * FS_BLOCK + patch.offset;
+        const uint64_t overwritten = MIN(patch.size, saturating_sub(old_from, at));
+        const uint64_t kept = MIN(overwritten, saturating_sub(batch->append_from, at));
+        const uint64_t moved_to = batch->append_from + saturating_sub(at, old_from);
+        TRY(batch_add(file, batch, at, patch.bytes, kept));
+        TRY(batch_add(file, batch, moved_to, patch.bytes + overwritten, patch.size - overwritten));
+    }
+    return 0;
+}
+
 static int move_batch(struct mount_file *file, struct write_batch *batch, uint64_t offset) {
-    struct write_batch old = {.count = batch->count, .bytes = batch->bytes};
+    struct write_batch old = {.count = batch->count, .bytes = batch->bytes, .append_from = batch->append_from};
     int error = 0;
     TAILQ_INIT(&old.blocks);
     TAILQ_CONCAT(&old.blocks, &batch->blocks, link);
     batch->count = 0;
     batch->bytes = 0;
+    batch->append_from = offset;
     while (error == 0 && old.count > 0) {
         struct dirty_block *block = TAILQ_FIRST(&old.blocks);
-        const size_t size = block->patches.size - FS_PATCH_HEAD; /* It has one patch. */
-        error = batch_add(file, batch, offset, block->patches.bytes + FS_PATCH_HEAD, size);
-        offset += size;
+        error = move_block(file, batch, block, old.append_from);
         dirty_block_free(file, &old, block);
     }
     batch_clear(file, &old);
@@ -156,7 +185,7 @@ static int move_batch(struct mount_file *file, struct write_batch *batch, uint64
 /* A batch keeps its place until the next refusal. If it followed every new size, its stores might never end. */
 int appends_place(struct mount_file *file) {
     struct write_batch *batch = file->flushing;
-    const uint64_t start = batch_start(batch);
+    const uint64_t start = batch->append_from;
     const bool stays = batch->is_placed || batch->is_split || start == file->inode.size;
     batch->is_placed = true;
     if (stays) {

@@ -217,7 +217,7 @@ void file_written(struct mount_file *file, uint64_t end, int64_t now_ns) {
 
 int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns) {
     CHECK(size > 0 && offset % FS_BLOCK + size <= FS_BLOCK);
-    if (file->dirty->appends) {
+    if (file->dirty->appends && !appends_take_overwrite(file, offset, size)) {
         (void)want_flush(file);
         return EAGAIN;
     }
@@ -428,8 +428,9 @@ static void commit_begin(struct mount_file *file) {
                                  .data = fs_bytes_of(&data)};
     if (batch->appends) {
         const bool is_whole = !batch->is_split && file->committing == batch->count;
-        request.flags = is_whole ? FS_AT_END | FS_MAY_MOVE : FS_AT_END;
-        request.offset = batch_start(batch);
+        const bool has_overwrites = batch_start(batch) < batch->append_from;
+        request.flags = is_whole && !has_overwrites ? FS_AT_END | FS_MAY_MOVE : FS_AT_END;
+        request.offset = MAX(batch_start(batch), batch->append_from);
         request.lock.lease = append_lock_lease(file);
     }
     if (!data.error) {

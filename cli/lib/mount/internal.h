@@ -132,8 +132,10 @@ struct write_batch {
         enum fs_refusal refusal;
     } failure; /* of a store, while others are still under way */
 
-    /* A batch of appends has no other writes. Its bytes are contiguous, and go wherever the file ends. */
+    /* The bytes of a batch of appends are contiguous from `append_from` on, and go wherever the file ends. The first
+     * block may also have overwrites before that offset, which keep their place. */
     bool appends;
+    uint64_t append_from;
     bool has_expired;      /* its chunks have expired once */
     bool is_placed;        /* it begins at the end that the last response has shown */
     bool is_split;         /* a part of it is committed, so the rest cannot move */
@@ -519,6 +521,7 @@ uint64_t file_stored(const struct mount_file *file);
 
 int call_append(
     struct mount_call *call); /* buffers its data; returns 0, a value of errno, or EAGAIN until mount_wake */
+bool appends_take_overwrite(const struct mount_file *file, uint64_t offset, uint32_t size); /* into `dirty` */
 bool call_await_appends(struct mount_call *call); /* for a read; returns false until mount_wake */
 bool file_awaits_fragment(const struct mount_file *file);
 void call_end_fragment(const struct mount_call *call,
