@@ -427,6 +427,19 @@ def append_handles(a: Path, b: Path, _rounds: int) -> None:
         assert (b / "log").stat().st_mode & 0o7777 == mode and not os.listxattr(b / "log")
 
 
+def synced_appends(a: Path, b: Path, _rounds: int) -> None:
+    """Each way to sync a write commits it before it returns, so another machine reads it while the file is open."""
+    ways = (os.O_SYNC, 0), (os.O_DSYNC, 0), (0, os.RWF_SYNC), (0, os.RWF_DSYNC)
+    expected = b""
+    for access in os.O_WRONLY, os.O_RDWR:
+        for open_flag, write_flag in ways:
+            log = os.open(a / "log", access | os.O_APPEND | os.O_CREAT | open_flag)
+            os.pwritev(log, [b"record\n"], 0, write_flag)
+            expected += b"record\n"
+            assert (b / "log").read_bytes() == expected, f"a write is only buffered: {access, open_flag, write_flag}"
+            os.close(log)
+
+
 def follower(a: Path, b: Path, _rounds: int) -> None:
     """A reads its log like `tail -f`, while it appends through the kernel's pages, and B appends too."""
     seen = b""

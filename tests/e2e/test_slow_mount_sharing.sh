@@ -37,6 +37,7 @@ mount_at c 3 home
 
 check concurrent_appends
 check append_handles
+check synced_appends
 check follower
 check open_pages
 check mappings_in_turn

@@ -281,8 +281,9 @@ static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t
     } else if (flags & SHOAL_FS_APPEND) {
         request.guessed = (struct page_range){inode, (uint64_t)offset, size};
     }
-    /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. */
-    if ((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) {
+    /* The kernel sends no fsync after a write of a direct handle, or an asynchronous one with O_DIRECT. O_SYNC includes
+     * the bit of O_DSYNC. */
+    if ((file->flags & O_DSYNC) && ((file->flags & O_DIRECT) || (file->fh & HANDLE_IS_DIRECT))) {
         flags |= SHOAL_FS_DURABLE;
     }
     /* A drop writes dirty pages back one at a time, so a commit for each would block the invalidator for minutes. */
