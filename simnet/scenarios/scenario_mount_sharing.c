@@ -248,12 +248,13 @@ static void discard_first_block(struct mounted *m, uint64_t inode) {
     buf_release(&extents);
 }
 
-/* A swarm of the previous version reports no space, so the mount buffers more than fits. */
+/* Changes report no space in a swarm of the previous version, so a mount without polls buffers more than fits. */
 static void overfill_swarm(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){
                .nodes = NODES, .bits = 1, .near = true, .small_disks = NODES, .protocol_cap = PROTOCOL_OLDEST});
     struct mounted m = mount_through(d, 1, true);
+    (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
     (void)create_file(&m);
     const size_t references = count_references(d);
     write_blocks(&m, 0, 30);

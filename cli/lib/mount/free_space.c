@@ -16,8 +16,8 @@ static void take_report(struct mount *mount, uint64_t bytes, uint64_t at_ms) {
     mount->space.until_ms = at_ms + MIN(valid_ms, VALID_MOST_MS);
 }
 
-/* A swarm reports nothing until its upgrade is finalized. Writes are then buffered unless the last commit has failed.
- */
+/* Changes report nothing until the swarm's upgrade is finalized. Writes are then buffered unless the last commit has
+ * failed. */
 void space_learn(struct mount *mount, uint8_t op, const struct fs_response *response) {
     if (op == FS_CLONE) {
         mount->space.learned_ms = mount_now_ms(mount);
