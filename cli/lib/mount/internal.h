@@ -519,13 +519,13 @@ uint64_t file_stored(const struct mount_file *file);
 
 /* ---- appends.c ---- */
 
-int call_append(
-    struct mount_call *call); /* buffers its data; returns 0, a value of errno, or EAGAIN until mount_wake */
+/* Buffers the call's data. Returns 0, a value of errno, or EAGAIN until mount_wake. */
+int call_append(struct mount_call *call);
 bool appends_take_overwrite(const struct mount_file *file, uint64_t offset, uint32_t size); /* into `dirty` */
 bool call_await_appends(struct mount_call *call); /* for a read; returns false until mount_wake */
 bool file_awaits_fragment(const struct mount_file *file);
-void call_end_fragment(const struct mount_call *call,
-                       struct mount_file *file); /* if the call shows that none follows */
+/* Ends the wait for the rest of a fragment, if the call shows that none follows. */
+void call_end_fragment(const struct mount_call *call, struct mount_file *file);
 /* These three are for a `flushing` batch of appends. The first returns false while it waits. */
 bool appends_may_proceed(struct mount_file *file);
 int appends_place(struct mount_file *file);                                        /* returns a value of errno */
