@@ -120,21 +120,6 @@ def directories(a: Path, b: Path) -> None:
         assert os.listdir(far / "backup") == ["file"] and not os.listdir(b / f"outside-{turn}")
 
 
-def labels(a: Path, _b: Path) -> None:
-    """A missing label stops the queries of `ls -l`, and hides no other attribute. SELinux would answer them itself."""
-    if Path("/sys/fs/selinux/enforce").exists():
-        return
-    (a / "file").touch()
-    for name, expected in (("security.selinux", errno.EOPNOTSUPP), ("user.absent", errno.ENODATA)):
-        try:
-            raise AssertionError(os.getxattr(a / "file", name))
-        except OSError as error:
-            assert error.errno == expected, f"{name}: {error}"
-    if os.geteuid() == 0:
-        os.setxattr(a / "file", "security.selinux", b"label")
-        assert os.getxattr(a / "file", "security.selinux") == b"label"
-
-
 def attributes(a: Path, b: Path) -> None:
     make_file(a, "lengthened")
     with kept_cached(a / "lengthened/file"):

@@ -26,7 +26,7 @@ mount_at() { # NAME PRELOAD [WRAPPER]
     wait_for 30 "mount $1" grep -q " $work/$1 " /proc/mounts
 }
 
-checks='names directories labels attributes top removed_acl acl_by_new_name stopped'
+checks='names directories attributes top removed_acl acl_by_new_name stopped'
 preload=
 if [ -z "${SANITIZE:-}" ]; then # A library cannot be loaded in front of a sanitizer's.
     preload=$TOOLS/libstop_reply.so

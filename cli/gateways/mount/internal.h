@@ -66,7 +66,7 @@ struct kernel_request {
     struct fuse_file_info file;
     size_t size; /* of the reply, or of the write */
     uint64_t offset;
-    bool with_attributes, truncates, appends, reads_label;
+    bool with_attributes, truncates, appends;
     struct page_range bypassed; /* the pages that a direct write has made stale; may have no inode */
     struct page_range guessed;  /* the place at which the kernel has put an append into its pages; likewise */
     pid_t pid;

@@ -212,11 +212,8 @@ static void on_getxattr(fuse_req_t req, fuse_ino_t inode, const char *name, size
     if (refuses_xattr(req, name)) {
         return;
     }
-    const bool reads_label = strcmp(name, "security.selinux") == 0;
-    request_start(
-        adapter,
-        &(const struct kernel_request){.req = req, .reply = reply_xattr, .size = size, .reads_label = reads_label},
-        &(struct shoal_fs_call){.kind = SHOAL_FS_GETXATTR, .inode = inode, .name = name});
+    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_xattr, .size = size},
+                  &(struct shoal_fs_call){.kind = SHOAL_FS_GETXATTR, .inode = inode, .name = name});
 }
 
 static void on_listxattr(fuse_req_t req, fuse_ino_t inode, size_t size) {

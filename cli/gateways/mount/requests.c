@@ -83,10 +83,6 @@ static int error_of(const struct kernel_request *request, int error) {
     if (request->kind == SHOAL_FS_ATTACH && error == ENOENT) {
         return ESTALE;
     }
-    /* `ls -l` then stops reading SELinux labels, each of which costs the lookups of a whole path. */
-    if (request->reads_label && error == ENODATA) {
-        return EOPNOTSUPP;
-    }
     return error;
 }
 
