@@ -89,6 +89,9 @@ ln src/d/5 src/d/hard
 must sync src "$folder"
 echo mine >www/d/hard
 trashes 1 'and a file that gives way to a hard link' back
+echo 'both names' >src/d/5
+must sync src "$folder"
+trashes 1 'the second name of a file may hide an edit behind the replacement of the first' back
 echo edit >www/d/1
 trashes 0 '--no-trash keeps nothing' back --no-trash
 

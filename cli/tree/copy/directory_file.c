@@ -96,7 +96,18 @@ bool directory_was_written(const struct tree_entry *scanned, const struct stat *
     if ((uint64_t)now->st_size != scanned->size || metadata_time_of(&now->st_mtim) != scanned->metadata.mtime_ns) {
         return true;
     }
-    return scanned->link_count == 1 && now->st_nlink == 1 && metadata_time_of(&now->st_ctim) != scanned->ctime_ns;
+    return !scanned->plan.has_twin && metadata_time_of(&now->st_ctim) != scanned->ctime_ns;
+}
+
+/* The new ctime of a twin may hide an edit. */
+bool directory_needs_trash(const struct transfer *t, const struct tree_entry *scanned, const struct stat *now) {
+    if (t->options->no_trash || (!S_ISREG(now->st_mode) && !S_ISLNK(now->st_mode))) {
+        return false;
+    }
+    if (!scanned || now->st_ino != scanned->inode || directory_was_written(scanned, now)) {
+        return true;
+    }
+    return scanned->plan.is_only_copy || metadata_time_of(&now->st_ctim) != scanned->ctime_ns;
 }
 
 /* With --update and --no-clobber, a file that was created or edited since the scan must stay too. So must one that
@@ -123,7 +134,7 @@ static int check_not_edited(struct file_restoring *f) {
     return CLI_DONE;
 }
 
-/* The file may have appeared or changed since the scan. `scanned` is its entry in the destination, or NULL. */
+/* The file may have appeared or changed since the scan. */
 static int save_old(struct tree_restoring *tree, const struct tree_entry *scanned, struct trash_item *item) {
     struct transfer *t = tree->transfer;
     if (t->options->no_trash) {
@@ -132,13 +143,7 @@ static int save_old(struct tree_restoring *tree, const struct tree_entry *scanne
     if (fstatat(item->parent, item->name, &item->st, AT_SYMLINK_NOFOLLOW) != 0) {
         return errno == ENOENT ? CLI_DONE : transfer_error(t, t->to, item->path, strerror(errno));
     }
-    const bool is_as_scanned =
-        scanned && item->st.st_ino == scanned->inode && !directory_was_written(scanned, &item->st);
-    const bool has_content = S_ISREG(item->st.st_mode) || S_ISLNK(item->st.st_mode);
-    if (!has_content || (is_as_scanned && !scanned->plan.is_only_copy)) {
-        return CLI_DONE;
-    }
-    return tree_trash_keep(&tree->trash, item);
+    return directory_needs_trash(t, scanned, &item->st) ? tree_trash_keep(&tree->trash, item) : CLI_DONE;
 }
 
 static int prepare_replacement(struct file_restoring *f) {

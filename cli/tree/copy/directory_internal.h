@@ -30,6 +30,8 @@ int directory_apply(struct transfer *t);
 /* directory_file.c: returns the path below the root at which a source entry is written. */
 const char *restore_path(const struct tree_restoring *tree, const struct tree_entry *entry, char out[PATH_MAX]);
 bool directory_was_written(const struct tree_entry *scanned, const struct stat *now);
+/* Takes the file that is about to be replaced or deleted. `scanned` is its entry in the destination, or NULL. */
+bool directory_needs_trash(const struct transfer *t, const struct tree_entry *scanned, const struct stat *now);
 /* The transfer_work for ACTION_TRANSFER and ACTION_LINK. */
 int restore_file(void *ctx, struct pool_worker *worker, void *action);
 int restore_hard_link(void *ctx, struct pool_worker *worker, void *action);

@@ -11,6 +11,7 @@
 #include "cli/term/interrupt.h"
 #include "cli/tree/copy/directory_internal.h"
 #include "cli/tree/plan/file_time.h"
+#include "cli/tree/plan/hard_links.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/tree/disk/metadata_io.h"
 #include "cli/tree/copy/omissions.h"
@@ -282,7 +283,8 @@ static void delete_entry(struct tree_restoring *r, const struct plan_action *act
     struct trash_item old;
     CHECK(!entry->plan.is_protected);
     int error = open_if_unchanged(r, entry, &old);
-    if (error == 0 && entry->plan.is_only_copy && tree_trash_keep(&r->trash, &old) != CLI_DONE) {
+    if (error == 0 && !entry->is_directory && directory_needs_trash(t, entry, &old.st) &&
+        tree_trash_keep(&r->trash, &old) != CLI_DONE) {
         transfer_fail(t, entry);
         spare_directories(entry->parent);
         goto done;
@@ -393,6 +395,7 @@ static void stamp_copies(const struct tree_restoring *r) {
 
 static void execute(struct tree_restoring *r) {
     struct transfer *t = r->transfer;
+    hard_links_find_twins(&t->destination);
     tree_trash_open(&r->trash, t);
     reuse_index_init(&r->reusable, t, reuse_may_help(t), folder_delta_applies(t));
     unlock_directories(r);

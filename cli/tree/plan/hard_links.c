@@ -89,6 +89,16 @@ void hard_links_record(struct tree_entries *local) {
     for_each_group(local, local_key, record_group);
 }
 
+static void mark_twins(struct tree_entries *entries, const struct link_candidate *group, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        entries->all[group[i].index]->plan.has_twin = true;
+    }
+}
+
+void hard_links_find_twins(struct tree_entries *local) {
+    for_each_group(local, local_key, mark_twins);
+}
+
 static bool stored_key(const struct tree_entry *entry, struct digest *out) {
     const struct file_metadata *metadata = &entry->metadata;
     if (!(metadata->flags & METADATA_LINKED) || (entry->volume.limits & VOLUME_NO_HARD_LINKS)) {

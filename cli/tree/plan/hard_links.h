@@ -6,6 +6,8 @@
 
 /* Local entries: records in their metadata which of them are the same file. */
 void hard_links_record(struct tree_entries *local);
+/* Local entries: sets `has_twin`. */
+void hard_links_find_twins(struct tree_entries *local);
 /* Stored entries: sets `link_target`. Entries are linked only if their content and all their metadata are equal, so a
  * forged record cannot give one user access to another user's file. */
 void hard_links_resolve(struct tree_entries *stored);

@@ -388,7 +388,7 @@ static void prepare_round(void) {
     for (uint64_t i = model_draw(7); i > 0; i--) {
         act(one_in(6) ? w.setup.target : w.setup.source);
     }
-    if (stores && !w.setup.disk.is_exfat && !w.setup.is_mirror && one_in(4)) {
+    if (!w.setup.disk.is_exfat && !(stores && w.setup.is_mirror) && one_in(4)) {
         take_snapshot();
     }
     if (folder_has_loss() && one_in(4)) {
