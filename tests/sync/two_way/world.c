@@ -694,7 +694,8 @@ static void remove_rules(void) {
     }
 }
 
-/* The end of the shared rules gives a machine own ones, which only the next round removes. */
+/* The end of the shared rules gives a machine own ones, which only the next round removes. Until then, an ignored path
+ * may keep a name that a stored file or directory needs, and the run must report that. */
 static bool has_own_rules(size_t machine) {
     static struct model_listing files;
     world_list(machine, &files);
