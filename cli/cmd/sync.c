@@ -150,10 +150,10 @@ static void select_recalled_swarm(struct cli_args *args, const struct recalled_f
  * last one's patterns could store private files. */
 static int check_recalled(struct sync_command *c, const char *path) {
     if (!recall_read(path, &c->recalled)) {
-        cli_error(
-            "sync: %s remembers no folder; mount its disk, or use its new name if it was renamed; to begin a sync, "
-            "run 'shoal sync --two-way %s FOLDER'",
-            path, SHELL_WORD(path));
+        cli_error("sync: %s remembers no folder; mount its disk, or use its new name if it was renamed; if no sync has "
+                  "run yet, "
+                  "run 'shoal sync --two-way %s FOLDER'",
+                  path, SHELL_WORD(path));
         return c->mirror.watch ? CLI_FAILED : CLI_USAGE;
     }
     if (c->recalled.has_patterns && c->tree.filter.count == 0 && !c->shows_status) {
@@ -343,11 +343,12 @@ const struct cli_command command_sync = {
         "A two-way DIRECTORY remembers its folder, and its login or data directory. Without FOLDER, it uses\n"
         "both, unless -d or -s is given. The COMMAND of --notify runs in sh, or in PowerShell on Windows,\n"
         "for at most 30 seconds. It gets $SHOAL_SYNC_DIRECTORY, $SHOAL_SYNC_MESSAGE and $SHOAL_SYNC_PROBLEMS,\n"
-        "which has any of the words login, error, hold, space, failure, conflict and rename, or none.\n\n"
+        "which has any of the words login, error, hold, space, failure, conflict, rename and rules, or none.\n\n"
         "The JSON of --status has {folder, last_sync, last_success, fetch_files, fetch_bytes,\n"
         "needs_attention, problems}, with a count for each of those words. For DIRECTORY, it adds {offline,\n"
-        "pending_bytes, store_files, store_bytes, remove_files, examples: [{problem, path, detail}],\n"
-        "conflicts}. Otherwise it is an array, whose objects add {id, machine, directory, readable, state}.\n\n"
+        "pending_bytes, store_files, store_bytes, remove_files, ignored_files, conflicts,\n"
+        "examples: [{problem, path, detail}]}. Otherwise it is an array, whose objects add {id, machine,\n"
+        "directory, readable, state}.\n\n"
         "SOURCE and TARGET may be in any kinds of bucket. A whole encrypted bucket is copied without its\n"
         "key if TARGET is a new bucket, or has the same key.\n\n"
         "If the source has shrunk by half or lost a disk, --delete holds the deletions back, and fails.\n"

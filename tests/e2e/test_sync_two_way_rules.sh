@@ -107,7 +107,7 @@ for mistake in 'appended : line 2 has a zero byte' 'latin1 : line 2 is not UTF-8
     echo new >b/new
     rm b/letter
     syncs "a foreign mistake stops no machine" 0 '.stored == 1 and .removed == 1' b
-    warns ".shoalignore$cause.*another machine"
+    warns ".shoalignore$cause.*the folder has this mistake"
     shows "its status names it" b '.problems.rules > 0'
     syncs "nor its next run" 0 '.stored == 0' b
     echo new >c/first
@@ -133,6 +133,8 @@ cp appended b/.shoal-sync/ignore
 stops b 'ignore: line 2 has a zero byte'
 mv b/.shoal-sync/ignore b/.shoal-sync/ignore.txt
 stops b 'ignore.txt'
+mv b/.shoal-sync/ignore.txt b/.shoal-sync/.shoalignore
+stops b 'its lines are in .shoal-sync/.shoalignore'
 syncs "no option overrides the rules" 0 '.stored == 0' a --include Private --include diary
 
 folder=plain/names/
@@ -143,7 +145,16 @@ cp lower a/.shoalignore
 stops a ":1: it does not protect 'Private'"
 echo "$PWD/a/Private" >a/.shoalignore
 stops a ":1: it does not protect 'Private'"
-rm a/.shoalignore
+for list in 'Tax, Private' 'Private;Tax'; do
+    echo "$list" >a/.shoalignore
+    stops a ":1: it does not protect 'Private'"
+done
+printf '%s\n' 'C:\\Users\\anna\\Private' >a/.shoalignore
+stops a ':1: it matches nothing'
+printf '%s\n' Private 'diary [2024]' >a/.shoalignore
+echo a >'a/diary [2024]'
+stops a ":2: it does not protect 'diary .2024.'"
+rm a/.shoalignore 'a/diary [2024]'
 cp clean a/.shoalignore.txt
 stops a 'a/.shoalignore.txt: .*rename it'
 mv a/.shoalignore.txt a/.stignore
@@ -166,6 +177,7 @@ mkdir b/Secret
 echo b | tee b/Secret/diary >b/new
 syncs "a foreign line in another case keeps only that path back" 1 '.stored == 1' b
 warns ":2: it does not protect 'Secret'"
+shows "the status names the line" b '.examples[0].detail | startswith(".shoalignore:2: it does not protect")'
 echo '!Secret/' >>b/.shoalignore
 syncs "the remedy helps" 0 '.stored == 2' b
 
@@ -216,6 +228,12 @@ for mode in single watched; do
             ;;
         esac
         must sync --two-way a "$folder"
+        if [ "$mode-$change" = single-conflict ]; then
+            must sync --two-way b "$folder"
+            echo b >b/diary.iso
+            syncs "the lines that have lost a conflict still apply" 0 '.stored == 0' b
+            rm b/.shoalignore.conflict-* b/diary.iso
+        fi
         comes_to "the path is kept" grep -qsx /Private b/.shoal-sync/ignore
         is_told
         ends
@@ -235,6 +253,53 @@ for mode in single watched; do
     is_told
     mv b/Alone b/Single
     comes_to "one without shared files" grep -qsx /Single/Own b/.shoal-sync/ignore
+    ends
+
+    starts moves
+    mkdir -p b/Now b/Left b/Right b/Nested
+    printf '%s\n' /Now/Own /Left/Own /diary >b/.shoal-sync/ignore
+    echo Own >b/Nested/.shoalignore
+    settles
+    mkdir b/Now/Own b/Left/Own b/Nested/Own
+    echo b | tee b/Now/Own/diary b/Left/Own/diary b/Nested/Own/diary >b/diary
+    mv b/Now b/2026 && mkdir -p b/Now/Own
+    comes_to "the old name exists again" grep -qsx /2026/Own b/.shoal-sync/ignore
+    settles
+    mv b/Left b/Third && mv b/Right b/Left && mv b/Third b/Right
+    comes_to "two directories swap their names" grep -qsx /Right/Own b/.shoal-sync/ignore
+    settles
+    mv b/diary b/Left
+    comes_to "an ignored file moves" grep -qsx /Left/diary b/.shoal-sync/ignore
+    mkdir b/Other
+    mv b/Nested/* b/Other
+    comes_to "a directory leaves its rules behind" grep -qsx /Other/Own b/.shoal-sync/ignore
+    echo b >b/Other/Own/public
+    settles
+    mv b/Other/Own/public b/Other
+    comes_to "a file that is taken out is shared" is_stored Other/public
+    ends
+
+    starts saving
+    exec 7>b/.shoalignore
+    if [ "$mode" = watched ]; then
+        echo new >b/new
+        logs b 'a program is writing it'
+    else
+        stops b 'b/.shoalignore: a program is writing it'
+        refused 1 'a program is writing it' "so does a one-way sync" shoal 1 sync b "$folder"
+    fi
+    cat clean >&7
+    exec 7>&-
+    ends
+
+    starts clash
+    mkdir b/build
+    echo build/ >b/.shoal-sync/ignore
+    echo script >a/build
+    must sync --two-way a "$folder"
+    comes_to "a failure" has_status b '.fetch_files == 1 and (.examples[0].detail | test("rename one"))'
+    rmdir b/build
+    comes_to "the file arrives" test -f b/build
     ends
 
     starts covered
@@ -261,6 +326,14 @@ for mode in single watched; do
     holds "the remedy does not help" test -f b/Clips/clip
     rm -r b/Clips b/Videos/Clips
     comes_to "a real deletion" is_not_stored Clips/clip
+    mv b/letter b/Videos
+    comes_to "the hold of one file" has_status b '.problems.hold == 1'
+    mv b/Videos/letter b
+    cp -p b/photo b/Videos
+    sleep 0.1 # for the tick of its ctime
+    settles
+    rm b/photo
+    comes_to "an old copy holds nothing" is_not_stored photo
     ends
 
     starts kept
@@ -280,6 +353,9 @@ for mode in single watched; do
     ends
     is_silent "a second warning" b
     shows "ignored files that stay need no attention" b '.needs_attention | not'
+    mv b/app b/old
+    syncs "a directory that only ignored files keep is renamed" 0 '.stored == 0' b
+    mv b/old b/app
     holds "ignored files go" test -f b/app/Private/diary
     holds "the files of the others go" is_stored Media/Videos/film
 done

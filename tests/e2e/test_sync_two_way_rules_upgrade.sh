@@ -46,7 +46,7 @@ ok "the previous release continues the base, and obeys the added rule"
 begin guessed 'Private/ # mine'
 echo more >>b/letter
 syncs "a line that was guessed still protects, and edits travel" 0 '.stored == 1' b
-shows "the status names that line" b '.examples[0].detail | startswith("1: a comment")'
+shows "the status names that line" b '.examples[0].detail | startswith("line 1: a comment")'
 echo :junk >a/.shoalignore
 old_syncs a
 syncs "its end uncovers nothing" 0 '.stored == 0' b
@@ -56,7 +56,7 @@ begin conflict Private/
 echo '*.iso' >a/.shoalignore
 echo '*.tmp' >>b/.shoalignore
 old_syncs a b
-syncs "the rules of a conflict copy become the machine's own" 0 '.stored == 0' b
+syncs "the rules of a conflict copy still apply" 0 '.stored == 0' b
 rm b/.shoalignore.conflict-*
-syncs "so the copy can go" 0 '.stored == 0 and .removed == 1' b
+syncs "and its end uncovers nothing" 0 '.stored == 0 and .removed == 1' b
 is_private

@@ -135,10 +135,6 @@ static void note_rows(struct judgement *j) {
 }
 
 /* A move keeps the size of a file, and its time or else its name. */
-static uint64_t trait_of(const struct tree_entry *file, uint64_t time_or_name) {
-    return stamp_of_local(&(const struct volume){0}, 0, file->size, time_or_name, 0);
-}
-
 static uint64_t name_of(const struct tree_entry *file) {
     return base_path_key(sys_base_name(file->path));
 }
@@ -200,8 +196,8 @@ static void note_item(struct judgement *j, const struct merge_item *item) {
     } else if (source->has_digest && item->step != STEP_NONE) {
         key_set_add(&j->late_contents, census_content_key(&source->digest));
     } else if (item->state == ITEM_FAILED || item->state == ITEM_FORBIDDEN || item->state == ITEM_STALE) {
-        key_set_add(&j->failed_traits, trait_of(source, (uint64_t)entry_modified_ns(source)));
-        key_set_add(&j->failed_traits, trait_of(source, name_of(source)));
+        key_set_add(&j->failed_traits, stamp_of_traits(source->size, (uint64_t)entry_modified_ns(source)));
+        key_set_add(&j->failed_traits, stamp_of_traits(source->size, name_of(source)));
     } else {
         key_set_add(&j->late_sizes, source->size);
     }
@@ -223,8 +219,8 @@ static bool is_early(struct judgement *j, const struct deletion *d, struct key_s
     if (d->is_moved || size == 0) {
         return false;
     }
-    if (key_set_has(&j->failed_traits, trait_of(file, d->time_ns)) ||
-        key_set_has(&j->failed_traits, trait_of(file, name_of(file)))) {
+    if (key_set_has(&j->failed_traits, stamp_of_traits(file->size, d->time_ns)) ||
+        key_set_has(&j->failed_traits, stamp_of_traits(file->size, name_of(file)))) {
         return true;
     }
     return j->is_blind || key_set_has(&j->late_contents, d->content) || key_set_has(&j->late_sizes, size) ||

@@ -102,7 +102,7 @@ int evidence_check(struct two_way_pass *pass, uint64_t connections) {
     struct known_history h = load(pass);
     TRY(conclude(pass, &h, read_history(pass, &h)));
     if (sync->is_copy) {
-        home_adopt_copy(sync);
+        home_adopt_base(sync);
     }
     pass->generation = sync->generation;
     if (shoal_connections(pass->up.target_side.shoal) != connections) {

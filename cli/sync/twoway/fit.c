@@ -71,8 +71,7 @@ uint64_t merge_fit(struct merge *m, struct disk_budget budget) {
 
 /* A rename keeps the size and the time. The listed digest may not be that of the content. */
 static uint64_t rename_key(const struct tree_entry *file) {
-    return stamp_of_local(&(const struct volume){0}, 0, file->size, (uint64_t)entry_modified_ns(file) / TIME_UNIT_NS,
-                          0);
+    return stamp_of_traits(file->size, (uint64_t)entry_modified_ns(file) / TIME_UNIT_NS);
 }
 
 void merge_find_heirs(const struct merge *m, struct key_set *heirs) {

@@ -45,7 +45,7 @@ static int fail(const struct two_way *sync, const char *name) {
 
 /* ---- the base ---------------------------------------------------------------------------------------------------- */
 
-static void put_head(struct two_way *sync) {
+void home_adopt_base(struct two_way *sync) {
     const char *folder = sync->params.folder->root;
     uint8_t identity[sizeof(uint64_t)];
     sync->is_copy = false;
@@ -61,11 +61,7 @@ void home_doubt(struct two_way *sync, const char *cause) {
     base_release(&sync->base);
     sync->base.is_corrupt = true;
     sync->generation++;
-    put_head(sync);
-}
-
-void home_adopt_copy(struct two_way *sync) {
-    put_head(sync);
+    home_adopt_base(sync);
 }
 
 bool home_has_refused_empty(const struct two_way *sync) {
@@ -241,8 +237,9 @@ static int refuse_if_nested(const struct two_way *sync) {
 
 static int begin_without_base(struct two_way *sync) {
     if (sync->has_base) {
-        cli_error("sync: %s has lost its " TWO_WAY_HOME ", so nothing is copied or deleted; mount its disk, or restart "
-                  "this command to merge it with %s",
+        cli_error("sync: %s has lost its " TWO_WAY_HOME
+                  ", so nothing is copied or deleted; mount its disk, or write its "
+                  "private paths into " IGNORE_OWN_PATH " again, and restart this command to merge it with %s",
                   root_of(sync), sync->params.folder->root);
         return CLI_FAILED;
     }
@@ -333,7 +330,7 @@ int home_create(struct two_way *sync, const struct tree_entries *local) {
     sync->identity = 0;
     TRY(examine_home(sync));
     TRY(open_swap(sync));
-    put_head(sync);
+    home_adopt_base(sync);
     return local_recover(sync);
 }
 

@@ -20,23 +20,29 @@ static bool is_in_use(const struct two_way_pass *pass, const struct ignore_file 
 
 /* ---- local files ------------------------------------------------------------------------------------------------- */
 
-/* Without access to its directory, the last reading stays. A half-written file may lack any line. */
-static int reread(struct two_way_pass *pass, const char *path) {
-    struct ignore_set *rules = &pass->sync->ignore.rules;
-    const size_t count = rules->count;
-    const int error = ignore_text_reread(rules, pass->sync->root, path);
-    if (rules->count > count && live_find_writer(pass->sync->root, path) == WRITER_PRESENT) {
+/* Without access to its directory, the last reading stays. A half-written file may lack any line. Returns the cause of
+ * a failure, or NULL. */
+static const char *try_reread(struct two_way *sync, const char *path) {
+    struct ignore_set *rules = &sync->ignore.rules;
+    const struct ignore_file *known = ignore_set_find(rules, path, IGNORE_LOCAL);
+    const int error = ignore_text_reread(rules, sync->root, path);
+    if (ignore_set_find(rules, path, IGNORE_LOCAL) != known && live_find_writer(sync->root, path) == WRITER_PRESENT) {
         ignore_set_forget(rules, path, IGNORE_LOCAL);
-        return transfer_error(&pass->up, pass->up.from, path, "a program is writing it; retry");
+        return "a program is writing it; retry";
     }
-    return error == 0 || error == EACCES ? CLI_DONE : transfer_error(&pass->up, pass->up.from, path, strerror(error));
+    return error == 0 || error == EACCES ? NULL : strerror(error);
 }
 
-static void reread_row(void *pass, uint64_t key, struct row_path path, const struct agreed_row *row) {
+static int reread(struct two_way_pass *pass, const char *path) {
+    const char *cause = try_reread(pass->sync, path);
+    return cause ? transfer_error(&pass->up, pass->up.from, path, cause) : CLI_DONE;
+}
+
+static void reread_row(void *sync, uint64_t key, struct row_path path, const struct agreed_row *row) {
     (void)key;
     (void)row;
     if (ignore_is_rules_path(path.path)) {
-        (void)reread(pass, path.path);
+        (void)try_reread(sync, path.path);
     }
 }
 
@@ -48,7 +54,7 @@ static int read_local(struct two_way_pass *pass) {
     TRY(reread(pass, IGNORE_SHARED_PATH));
     EACH_IGNORE_FILE(file, &pass->sync->ignore.rules) {
         if (file->directory[0] != '\0' && local->count > 0 && scope_includes(&pass->scope, file->path)) {
-            (void)reread(pass, file->path);
+            (void)try_reread(pass->sync, file->path);
         }
     }
     int exit_code = CLI_DONE;
@@ -87,10 +93,8 @@ static int refresh(struct two_way_pass *pass) {
 }
 
 bool ignore_poll(struct two_way *sync) {
-    char path[2 * PATH_MAX];
     struct stat st;
-    (void)snprintf(path, sizeof(path), "%s/" IGNORE_OWN_PATH, sync->params.directory->root);
-    const uint64_t stamp = fstatat(AT_FDCWD, path, &st, 0) == 0 ? read_stamp(&(const struct volume){0}, &st) : 0;
+    const uint64_t stamp = read_status(sync, IGNORE_OWN_PATH, &st) ? read_stamp(&(const struct volume){0}, &st) : 0;
     const bool has_changed = stamp != sync->ignore.polled_stamp;
     sync->ignore.polled_stamp = stamp;
     return has_changed;
@@ -229,22 +233,23 @@ static int check_item(struct two_way_pass *pass, struct merge_item *item, bool h
     if (!is_new || (!is_doubtful && !lacks_usable_rules(rules, path.path))) {
         return CLI_DONE;
     }
-    if (is_doubtful && item->parent->state != ITEM_FAILED) {
-        cli_warning("%s", message);
-    }
     item->state = ITEM_FAILED;
-    item->cause = "it may be private, so it is not stored until a mistake in " IGNORE_SHARED_PATH " is corrected";
+    item->cause = is_doubtful ? entries_add(&pass->causes, message, false)->path
+                              : "it may be private, so it is not stored until a mistake in " IGNORE_SHARED_PATH
+                                " is corrected";
     return CLI_DONE;
 }
 
 int ignore_check_items(struct two_way_pass *pass) {
+    const bool warns = !pass->up.is_partial && pass->sync->counts.passes == 0;
     bool has_edits = false;
     base_put(&pass->sync->base, BASE_RULE_NOTICE, 0, "", 0);
     EACH_IGNORE_FILE(file, &pass->sync->ignore.rules) {
         const bool is_shared = ignore_is_rules_path(file->path);
         has_edits |= is_shared && is_edited_here(pass, file);
-        if (file->mistake && file->holders != IGNORE_FORMER && !pass->up.is_partial && is_in_use(pass, file)) {
-            cli_warning("%s%s%s; this mistake was made on another machine", pass->up.to, file->path, file->mistake);
+        if (file->mistake && file->holders != IGNORE_FORMER && warns && is_in_use(pass, file)) {
+            cli_warning("%s%s%s; the folder has this mistake, so correct it on any machine", pass->up.to, file->path,
+                        file->mistake);
         }
     }
     EACH_ITEM(item, pass) {
@@ -262,7 +267,7 @@ int ignore_begin(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     pass->up_options.filter.next = pass->down_options.filter.next = &sync->ignore.rules.head;
     if (sync->root >= 0 && sync->ignore.marked_generation != sync->generation) {
-        rows_each(&sync->base, BASE_AGREED, reread_row, pass);
+        rows_each(&sync->base, BASE_AGREED, reread_row, sync);
     }
     TRY(private_upgrade(pass));
     return refresh(pass);
@@ -326,7 +331,7 @@ int ignore_review(struct two_way_pass *pass) {
 /* ---- ignored paths ----------------------------------------------------------------------------------------------- */
 
 /* A marked path that gets no pass may be the new one of a deleted file. */
-bool ignore_covers_mark(struct two_way *sync, const char *path) {
+bool two_way_ignores(struct two_way *sync, const char *path) {
     struct filter filter = sync->params.options->filter;
     const char *slash = strrchr(path, '/');
     char directory[PATH_MAX];
@@ -337,7 +342,7 @@ bool ignore_covers_mark(struct two_way *sync, const char *path) {
     if (filter_judge(&filter, path, false) != FILTER_EXCLUDED || filter_descends(&filter, path)) {
         return false;
     }
-    private_note_ignored(sync, path);
+    places_note_mark(sync, path);
     (void)snprintf(directory, sizeof(directory), "%.*s", slash ? (int)(slash - path) : 0, path);
     return !key_set_has(&sync->ignore.kept, rows_key((struct row_path){directory, true}));
 }
@@ -353,21 +358,17 @@ static bool is_junk(const struct two_way_pass *pass, const struct merge_item *it
            live_find_writer(pass->sync->root, local->path) != WRITER_PRESENT;
 }
 
-void ignore_note_paths(struct two_way_pass *pass) {
-    if (!pass->up.is_partial) {
-        key_set_clear(&pass->sync->ignore.kept);
-        entries_release(&pass->sync->ignore.paths);
-    }
+void ignore_find_junk(struct two_way_pass *pass) {
     EACH_ITEM(item, pass) {
-        if (item->is_ignored && item->entry[SIDE_LOCAL]) {
-            item->is_junk = is_junk(pass, item);
-            private_note_ignored(pass->sync, item_entry(item)->path);
-        }
+        item->is_junk = item->is_ignored && item->entry[SIDE_LOCAL] && is_junk(pass, item);
     }
 }
 
 void ignore_note_kept(const struct two_way_pass *pass) {
     struct key_set *kept = &pass->sync->ignore.kept;
+    if (!pass->up.is_partial) {
+        key_set_clear(kept);
+    }
     EACH_ITEM(item, pass) {
         const bool is_kept =
             item->has_ignored && !item->is_passive && item->state == ITEM_OPEN && item->step == STEP_NONE;

@@ -5,6 +5,7 @@
 
 #include "cli/term/json.h"
 #include "cli/tree/copy/reuse.h"
+#include "cli/tree/list/scan.h"
 #include "cli/sync/twoway/merge_internal.h"
 #include "cli/sync/twoway/two_way.h"
 
@@ -27,8 +28,8 @@ struct ignore_state {
     bool needs_whole;           /* no whole listing has found them usable since their last change */
     uint64_t marked_generation; /* of the base whose rows have the marks for those rules */
     uint64_t polled_stamp;
-    struct key_set kept;       /* the deleted directories that ignored files keep, so that their marks matter */
-    struct tree_entries paths; /* the ignored local ones, unsorted and without their content */
+    struct key_set kept;        /* the deleted directories that ignored files keep, so that their marks matter */
+    struct tree_entries marked; /* the ignored local paths that a watcher has noticed since the last pass */
 };
 
 struct failed_files {
@@ -93,8 +94,9 @@ struct two_way_pass {
     struct reuse_index reusable;
     struct tree_storing *storing; /* during store_put */
     struct merge merge;
-    uint64_t generation;
-    uint64_t confirmed_stamp; /* of the record that the sync had before the listings */
+    uint64_t generation, began_ms;
+    struct tree_entries causes; /* the texts that its items refer to */
+    uint64_t confirmed_stamp;   /* of the record that the sync had before the listings */
     bool is_entered, is_background, must_repeat, has_steps;
     struct two_way_counts counts;
     /* In the background: */
@@ -112,7 +114,7 @@ int home_create(struct two_way *sync, const struct tree_entries *local);
 int home_save(struct two_way *sync);
 void home_leave(struct two_way *sync);
 void home_doubt(struct two_way *sync, const char *cause);
-void home_adopt_copy(struct two_way *sync); /* once it has a bookmark of its own */
+void home_adopt_base(struct two_way *sync); /* a new one, or a copy that has a bookmark of its own */
 /* Whether the last run has lacked --allow-empty. If not, that option may be a standing one. */
 bool home_has_refused_empty(const struct two_way *sync);
 int home_note_allow_empty(struct two_way *sync);
@@ -125,10 +127,9 @@ int home_lock_watcher(struct two_way *sync);
 int ignore_begin(struct two_way_pass *pass);  /* gives it the rules of the local files, and marks the ignored rows */
 int ignore_list(struct two_way_pass *pass);   /* read_listings, until the rules that they reveal are its own */
 int ignore_review(struct two_way_pass *pass); /* After other rules, the pass no longer has its own base. */
-int ignore_check_items(struct two_way_pass *pass);      /* for mistakes in the rules */
-void ignore_note_paths(struct two_way_pass *pass);      /* the ignored ones, and the junk among them */
+int ignore_check_items(struct two_way_pass *pass); /* for mistakes in the rules */
+void ignore_find_junk(struct two_way_pass *pass);
 void ignore_note_kept(const struct two_way_pass *pass); /* after its last plan */
-bool ignore_covers_mark(struct two_way *sync, const char *path);
 bool ignore_poll(struct two_way *sync); /* whether this machine's file has changed since the last call */
 
 /* private.c. The first two save the rules at `path` before a step replaces them, and return an errno. */
@@ -138,8 +139,15 @@ int private_upgrade(struct two_way_pass *pass);
 int private_read_former(struct two_way_pass *pass);
 int private_keep(struct two_way_pass *pass); /* after the listings: adds the uncovered paths to the own rules */
 bool private_is_shared(const struct two_way_pass *pass, struct row_path path);
-void private_note_ignored(struct two_way *sync, const char *path);
-void private_hold_hidden(struct two_way_pass *pass); /* after merge_judge */
+bool private_has_content(struct two_way *sync, const struct tree_entry *entry); /* that no pass has shared */
+
+/* places.c */
+void places_note_mark(struct two_way *sync, const char *path); /* an ignored one, which gets no pass */
+void places_find_uncovered(
+    struct two_way_pass *pass);                      /* sets `is_kept` in the local entries that a move has uncovered */
+void places_note_listing(struct two_way_pass *pass); /* once the rules cover those */
+void places_settle(struct two_way_pass *pass);       /* after a whole pass that has missed no local file */
+void places_hold_hidden(struct two_way_pass *pass);  /* after merge_judge */
 
 /* confirm.c */
 int confirm_load(struct two_way_pass *pass);   /* into `confirmed` */
@@ -193,7 +201,12 @@ void background_wait(struct two_way *sync);                                /* wi
 void background_release(struct background *background);
 
 /* read.c */
+struct scan_params read_scan_params(int root, struct filter *filter, int interrupt_fd); /* for a plain listing */
+int read_directory(struct two_way_pass *pass); /* after the folder, if that is listed too */
 int read_listings(struct two_way_pass *pass);
+bool read_status(const struct two_way *sync, const char *path, struct stat *out); /* lstat, also between passes */
+bool read_is_missing(const struct two_way *sync, const char *path);
+bool read_has_digest(const struct two_way *sync, const struct tree_entry *file, const struct digest *digest);
 int read_contents(struct two_way_pass *pass);
 int read_flush_directories(struct two_way_pass *pass);
 uint64_t read_stamp(const struct volume *volume, const struct stat *st);

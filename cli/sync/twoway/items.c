@@ -31,6 +31,14 @@ uint64_t stamp_of_local(const struct volume *volume, uint64_t inode, uint64_t si
     return stamp_of_bytes(bytes, sizeof(bytes));
 }
 
+uint64_t stamp_of_entry(const struct volume *volume, const struct tree_entry *local) {
+    return stamp_of_local(volume, local->inode, local->size, local->metadata.mtime_ns, local->ctime_ns);
+}
+
+uint64_t stamp_of_traits(uint64_t size, uint64_t time_or_name) {
+    return stamp_of_local(&(const struct volume){0}, 0, size, time_or_name, 0);
+}
+
 uint64_t stamp_of_stored(struct file_stamp version) {
     return stamp_of_bytes(version.bytes, sizeof(version.bytes));
 }
@@ -120,8 +128,7 @@ static void describe_item(const struct merge *m, struct merge_item *item) {
         const bool has_mode = !(m->volume.limits & VOLUME_NO_MODES) && !S_ISLNK(local->metadata.mode);
         item->local_mode = has_mode ? travelling_mode(local->metadata.mode, local->is_directory) : MODE_UNKNOWN;
         item->local_time_ns = local->metadata.mtime_ns;
-        item->stamp[SIDE_LOCAL] =
-            stamp_of_local(&m->volume, local->inode, local->size, local->metadata.mtime_ns, local->ctime_ns);
+        item->stamp[SIDE_LOCAL] = stamp_of_entry(&m->volume, local);
     }
 }
 

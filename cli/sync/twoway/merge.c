@@ -353,6 +353,11 @@ static bool lacks_name(const struct merge_item *item, const struct merge_item *r
            rival->entry[step_target(item->step)];
 }
 
+/* No pass removes it. */
+static bool stays_for_good(const struct merge_item *item) {
+    return item->state == ITEM_LEFT_OUT || (item->state == ITEM_OPEN && item->step == STEP_NONE);
+}
+
 /* If both need the name, the file gives way. */
 static void share_name(struct merge_item *file, struct merge_item *directory) {
     const bool is_known = directory->state == ITEM_OPEN || directory->state == ITEM_DONE;
@@ -369,6 +374,8 @@ static void share_name(struct merge_item *file, struct merge_item *directory) {
     }
     directory->is_in_the_way = lacks_name(file, directory);
     file->is_in_the_way = lacks_name(directory, file);
+    file->is_shut_out = directory->is_in_the_way && stays_for_good(directory);
+    directory->is_shut_out = file->is_in_the_way && stays_for_good(file);
     file->is_obstructed |= directory->is_in_the_way;
     directory->is_obstructed |= file->is_in_the_way;
 }

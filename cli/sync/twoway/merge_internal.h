@@ -75,6 +75,7 @@ struct merge_item {
     bool must_describe; /* the stored mode may hide an ACL */
     bool is_obstructed; /* its step waits until a name or space is free */
     bool is_in_the_way; /* it has a name that another item needs */
+    bool is_shut_out;   /* no pass will free that name */
     bool lacks_space;   /* it has failed for that reason */
     bool is_heir;       /* its download takes the space of its old path, or it is a directory above such a file */
     bool is_moved;      /* it is to be trashed, but the directory has it under a new path */
@@ -172,6 +173,8 @@ struct batch_limits {
 
 uint64_t stamp_of_local(const struct volume *volume, uint64_t inode, uint64_t size, uint64_t mtime_ns,
                         uint64_t ctime_ns);
+uint64_t stamp_of_entry(const struct volume *volume, const struct tree_entry *local);
+uint64_t stamp_of_traits(uint64_t size, uint64_t time_or_name); /* that a move keeps */
 uint64_t stamp_of_stored(struct file_stamp version);
 /* Whether this file needs no step, and its row no change. Of `m`, it takes only the base and the volume. */
 bool merge_is_unchanged(const struct merge *m, struct tree_entry *local, struct tree_entry *stored);
@@ -239,16 +242,11 @@ void moves_defer_halves(struct merge *m);
 /* Before merge_record: visits each file that has returned to its old path with an edit. */
 typedef void missed_edit_visitor(void *ctx, const char *path, const char *new_path);
 void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, void *ctx);
-/* Sets `is_kept` in the local entries that the filter has ignored until a directory above them was renamed. */
-typedef bool absence_test(void *ctx, const char *path);
-void moves_find_uncovered(struct sync_base *base, struct tree_entries *listings[SIDES], struct filter *filter,
-                          absence_test *is_gone, void *ctx);
-/* After merge_judge. The second holds the removals of the files that `local` has at an ignored path, and returns one of
- * those entries or NULL. The first tells whether it may find any. */
-typedef bool content_test(void *ctx, const struct tree_entry *file, const struct digest *digest);
-bool moves_may_hide(const struct merge *m);
-const struct tree_entry *moves_hold_hidden(struct merge *m, const struct tree_entries *local, struct filter *filter,
-                                           content_test *has_content, void *ctx);
+/* After merge_judge: holds the removal of each file that is one of `files` now, and returns one of those or NULL. The
+ * test gets the pairs with the same size and time. */
+typedef bool identity_test(void *ctx, const struct tree_entry *file, const struct merge_item *item);
+const struct tree_entry *moves_hold_hidden(struct merge *m, const struct tree_entries *files, identity_test *is_same,
+                                           void *ctx);
 
 /* ---- confirmed.c ---- */
 

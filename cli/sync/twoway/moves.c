@@ -1,16 +1,11 @@
 /* Recognizes the files that another machine has renamed. A rename keeps the content and the time. Pure. */
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cli/sync/twoway/merge_internal.h"
 #include "cli/tree/plan/file_time.h"
-#include "cli/tree/plan/plan.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "node/base/time_units.h"
-
-#define UNMATCHED_MAX 8 /* deleted directories that each new one is compared with */
 
 /* The disk on which the file was renamed may have cut its time off: NTFS, exFAT, HFS+ and FAT. */
 static const uint64_t time_units_ns[] = {1, 100, 10 * NS_PER_MS, NS_PER_SECOND, 2 * NS_PER_SECOND};
@@ -19,7 +14,6 @@ struct rename_candidate {
     uint64_t key;
     struct merge_item *item;
     const char *new_path;
-    size_t index; /* in a listing */
 };
 
 struct rename_candidates {
@@ -250,142 +244,26 @@ void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, 
     free(edits.all);
 }
 
-/* ---- local renames and ignored paths ----------------------------------------------------------------------------- */
+/* ---- moves to ignored paths -------------------------------------------------------------------------------------- */
 
-static uint64_t key_of_traits(uint64_t size, uint64_t time_ns, const char *name) {
-    return stamp_of_local(&(const struct volume){0}, 0, size, time_ns, base_path_key(name));
-}
-
-struct uncovering {
-    struct sync_base *base;
-    const struct tree_entries *local;
-    struct filter *filter;
-    absence_test *is_gone;
-    void *ctx;
-    struct rename_candidates files; /* in new directories */
-};
-
-static bool is_new_directory(const struct uncovering *u, const struct tree_entry *entry) {
-    return entry->parent && entry->is_directory &&
-           !base_has(u->base, BASE_AGREED, rows_key((struct row_path){entry->path, true}));
-}
-
-/* Judges the content of a directory as if that still had its old path. */
-static void mark_uncovered(const struct uncovering *u, const struct tree_entry *directory, const char *old) {
-    const size_t size = strlen(directory->path);
-    char path[2 * PATH_MAX];
-    for (size_t i = entries_position(u->local, directory->path, true) + 1; i < u->local->count; i++) {
-        struct tree_entry *entry = u->local->all[i];
-        if (strncmp(entry->path, directory->path, size) != 0 || entry->path[size] != '/') {
-            return;
-        }
-        (void)snprintf(path, sizeof(path), "%s%s", old, entry->path + size);
-        const bool was_ignored = filter_judge(u->filter->next, path, entry->is_directory) != FILTER_TAKEN;
-        entry->hints.is_kept |= entry->parent->hints.is_kept || (was_ignored && plan_selects(u->filter, entry));
-    }
-}
-
-static bool may_be_renamed(const struct uncovering *u, const char *old) {
-    return filter_descends(u->filter, old) && u->is_gone(u->ctx, old);
-}
-
-/* Pairs the new directories above a file with those of its old path. */
-static void follow_file(const struct uncovering *u, const struct tree_entry *file, const char *old_path) {
-    char old[PATH_MAX];
-    (void)snprintf(old, sizeof(old), "%s", old_path);
-    for (struct tree_entry *directory = file->parent; is_new_directory(u, directory); directory = directory->parent) {
-        char *slash = strrchr(old, '/');
-        if (!slash || directory->hints.may_have_moved) {
-            return;
-        }
-        *slash = '\0';
-        directory->hints.may_have_moved = may_be_renamed(u, old);
-        if (directory->hints.may_have_moved) {
-            mark_uncovered(u, directory, old);
-        }
-    }
-}
-
-/* A renamed directory's files keep their names, sizes and times. */
-static void follow_row(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
-    const struct uncovering *u = ctx;
-    const uint64_t traits = key_of_traits(row->size, row->time_ns[SIDE_LOCAL], sys_base_name(path.path));
-    (void)key;
-    for (struct rename_candidate *c = NULL; !path.is_directory && (c = find_next(&u->files, traits, c)) != NULL;) {
-        follow_file(u, u->local->all[c->index], path.path);
-    }
-}
-
-/* A renamed directory may have no unchanged shared file. */
-static void try_deleted_directories(const struct uncovering *u, const struct tree_entries *stored) {
-    size_t tried = 0;
-    for (size_t s = 1; s < stored->count && tried < UNMATCHED_MAX; s++) {
-        const struct tree_entry *old = stored->all[s];
-        const bool is_top = old->is_directory && entries_find(u->local, old->parent->path, true) &&
-                            !entries_find(u->local, old->path, true);
-        if (!is_top || is_new_directory(u, old) || !may_be_renamed(u, old->path)) {
-            continue;
-        }
-        tried++;
-        for (size_t l = 1; l < u->local->count; l++) {
-            const struct tree_entry *entry = u->local->all[l];
-            const bool has_name = strcmp(sys_base_name(entry->path), sys_base_name(old->path)) == 0;
-            if (!entry->hints.may_have_moved && is_new_directory(u, entry) &&
-                (has_name || !is_new_directory(u, entry->parent))) {
-                mark_uncovered(u, entry, old->path);
-            }
-        }
-    }
-}
-
-void moves_find_uncovered(struct sync_base *base, struct tree_entries *listings[SIDES], struct filter *filter,
-                          absence_test *is_gone, void *ctx) {
-    const struct tree_entries *local = listings[SIDE_LOCAL];
-    struct uncovering u = {base, local, filter, is_gone, ctx, {calloc(local->count, sizeof(*u.files.all)), 0}};
-    CHECK(u.files.all);
-    for (size_t i = 1; i < local->count; i++) {
-        const struct tree_entry *entry = local->all[i];
-        if (is_new_directory(&u, entry->parent)) {
-            const uint64_t key = key_of_traits(entry->size, entry->metadata.mtime_ns, sys_base_name(entry->path));
-            u.files.all[u.files.count++] = (struct rename_candidate){.key = key, .index = i};
-        }
-    }
-    if (u.files.count > 0) {
-        qsort(u.files.all, u.files.count, sizeof(*u.files.all), by_key);
-        rows_each(base, BASE_AGREED, follow_row, &u);
-        try_deleted_directories(&u, listings[SIDE_STORED]);
-    }
-    free(u.files.all);
-}
-
-/* No other path keeps its content. */
-static bool is_lost_here(const struct merge *m, const struct merge_item *item, uint64_t *ret_key) {
+static bool is_removal(const struct merge *m, const struct merge_item *item, uint64_t *ret_key) {
     struct agreed_row row;
-    if (item->state != ITEM_OPEN || item->step != STEP_REMOVE || m->options.allows_empty || !get_row(m, item, &row)) {
+    if (item->step != STEP_REMOVE || !get_row(m, item, &row)) {
         return false;
     }
-    *ret_key = key_of_traits(row.size, row.time_ns[SIDE_LOCAL], "");
-    return row.size > 0 && !item->is_moved;
+    *ret_key = stamp_of_traits(row.size, row.time_ns[SIDE_LOCAL]);
+    return true;
 }
 
-bool moves_may_hide(const struct merge *m) {
-    struct rename_candidates lost = collect(m, is_lost_here);
-    free(lost.all);
-    return lost.count > 0;
-}
-
-const struct tree_entry *moves_hold_hidden(struct merge *m, const struct tree_entries *local, struct filter *filter,
-                                           content_test *has_content, void *ctx) {
-    struct rename_candidates lost = collect(m, is_lost_here);
+const struct tree_entry *moves_hold_hidden(struct merge *m, const struct tree_entries *files, identity_test *is_same,
+                                           void *ctx) {
+    struct rename_candidates lost = collect(m, is_removal);
     const struct tree_entry *example = NULL;
-    for (size_t i = 1; i < local->count; i++) {
-        const struct tree_entry *file = local->all[i];
-        const uint64_t key = key_of_traits(file->size, file->metadata.mtime_ns, "");
+    for (size_t i = 1; i < files->count; i++) {
+        const struct tree_entry *file = files->all[i];
+        const uint64_t key = stamp_of_traits(file->size, file->metadata.mtime_ns);
         for (struct rename_candidate *c = NULL; (c = find_next(&lost, key, c)) != NULL;) {
-            const struct tree_entry *stored = item_entry(c->item);
-            const bool has_name = strcmp(sys_base_name(file->path), sys_base_name(stored->path)) == 0;
-            const bool may_be_hidden = c->item->step == STEP_REMOVE && !plan_selects(filter, file);
-            if (may_be_hidden && (has_name || has_content(ctx, file, &stored->digest))) {
+            if (is_same(ctx, file, c->item)) {
                 merge_hold(m, c->item);
                 example = file;
             }

@@ -2,8 +2,6 @@
  *
  *   whether the new path has arrived (1 byte) | path | 0 | new path | 0
  *   about ignore rules: its time (8 bytes; 0 for a mere warning) | path | 0 | text | 0 */
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -38,14 +36,9 @@ void notice_rename(void *ctx, const char *path, const char *new_path) {
     }
 }
 
-static bool is_present(const struct two_way *sync, const char *path) {
-    struct stat st;
-    return fstatat(sync->root, path, &st, AT_SYMLINK_NOFOLLOW) == 0 || (errno != ENOENT && errno != ENOTDIR);
-}
-
 /* An editor may remove a file for a moment while it saves it. */
 static bool is_gone(const struct two_way *sync, const char *path) {
-    return !base_has(&sync->base, BASE_AGREED, rows_key((struct row_path){path, false})) && !is_present(sync, path);
+    return !base_has(&sync->base, BASE_AGREED, rows_key((struct row_path){path, false})) && read_is_missing(sync, path);
 }
 
 static void visit_row(void *ctx, uint64_t key, const uint8_t *value, size_t size) {
@@ -60,7 +53,7 @@ static void visit_row(void *ctx, uint64_t key, const uint8_t *value, size_t size
         base_drop(&v->sync->base, BASE_NOTICE, key);
         return;
     }
-    if (!is_present(v->sync, path) || !is_present(v->sync, new_path)) {
+    if (read_is_missing(v->sync, path) || read_is_missing(v->sync, new_path)) {
         return;
     }
     v->visit(v->ctx, path, new_path);
@@ -78,11 +71,15 @@ void notice_each(struct two_way *sync, notice_visitor *visit, void *ctx) {
 
 /* ---- ignore rules ------------------------------------------------------------------------------------------------ */
 
+/* A path has one notice, the latest, and one warning. */
 static void put_rule_notice(struct two_way *sync, const char *path, const char *text, uint64_t time_ms) {
     uint8_t row[sizeof(time_ms) + PATH_MAX + SYNC_TEXT_SIZE];
-    const uint64_t key = base_path_key(path) ^ base_path_key(text);
+    const uint64_t key = rows_key((struct row_path){path, time_ms == 0});
     const size_t size = sizeof(time_ms) + strlen(path) + strlen(text) + 2;
-    if (size <= sizeof(row) && !base_has(&sync->base, BASE_RULE_NOTICE, key)) {
+    size_t old_size = 0;
+    const uint8_t *old = base_value(&sync->base, BASE_RULE_NOTICE, key, &old_size);
+    const bool is_known = old && old_size == size && memcmp(old + size - strlen(text) - 1, text, strlen(text)) == 0;
+    if (size <= sizeof(row) && !is_known) {
         cli_warning("%s/%s: %s", sync->params.directory->root, path, text);
         put_u64(row, time_ms);
         (void)snprintf((char *)row + sizeof(time_ms), size - sizeof(time_ms), "%s%c%s", path, '\0', text);
@@ -126,7 +123,7 @@ static void list_rule_notice(void *ctx, uint64_t key, const uint8_t *value, size
         base_drop(&n->sync->base, BASE_RULE_NOTICE, key);
     } else if (get_u64(value) + RULE_NOTICE_MS > sys_wall_ms() && !is_warning) {
         sync_problems_add(n->problems, path, path + strlen(path) + 1);
-        n->hash ^= key;
+        n->hash ^= key ^ get_u64(value);
     }
 }
 
@@ -136,7 +133,10 @@ uint64_t notice_list_rules(struct two_way *sync, struct sync_problems *out) {
     EACH_IGNORE_FILE(file, &sync->ignore.rules) {
         if (file->mistake && file->holders != IGNORE_FORMER &&
             filter_descends(&sync->ignore.rules.head, file->directory)) {
-            sync_problems_add(out, file->path, file->mistake + strspn(file->mistake, ": "));
+            char text[SYNC_TEXT_SIZE];
+            (void)snprintf(text, sizeof(text), "%s%s", file->mistake[1] == ' ' ? "" : "line ",
+                           file->mistake + strspn(file->mistake, ": "));
+            sync_problems_add(out, file->path, text);
             n.hash ^= get_u64(file->digest.bytes);
         }
     }

@@ -33,6 +33,7 @@ struct two_way_pass *pass_new(struct two_way *sync, const struct tree_pass *hook
     struct two_way_pass *pass = calloc(1, sizeof(*pass));
     CHECK(pass);
     pass->sync = sync;
+    pass->began_ms = sys_wall_ms();
     pass->hooks = *hooks;
     scope_init(&pass->scope, hooks->paths, hooks->path_count);
     pass->hooks.paths = NULL;
@@ -68,6 +69,7 @@ void pass_free(struct two_way_pass *pass) {
     pass->up.source_side.root = -1;
     transfer_release(&pass->up);
     scope_release(&pass->scope);
+    entries_release(&pass->causes);
     key_set_clear(&pass->claimed);
     key_set_clear(&pass->claimed_sizes);
     free(pass);
@@ -252,12 +254,13 @@ int pass_begin(struct two_way_pass *pass) {
     share_listings(pass);
     TRY(ignore_check_items(pass));
     prepare_items(pass);
-    ignore_note_paths(pass);
+    ignore_find_junk(pass);
     merge_mark_heirs(&pass->merge, &sync->heirs);
     pass->generation = sync->generation;
     if (!pass->up.is_partial || !merge_is_quiet(&pass->merge)) {
         TRY(evidence_check(pass, connections));
     }
+    places_note_listing(pass);
     confirm_begin(pass);
     pass->counts.unchanged = pass->merge.omitted;
     moves_pair(&pass->merge);
@@ -480,7 +483,7 @@ static void judge_deletions(struct two_way_pass *pass) {
     merge_plan_directories(&pass->merge); /* The steps may have found further obstacles. */
     merge_judge(&pass->merge, sync->memory, &busy_sizes, sys_boot_ms());
     key_set_clear(&busy_sizes);
-    private_hold_hidden(pass);
+    places_hold_hidden(pass);
     merge_plan_directories(&pass->merge);
 }
 
@@ -519,6 +522,9 @@ static int run_deletions(struct two_way_pass *pass) {
 /* A user may have ignored a directory during the listing, and then deleted it. A step may change the shared rules. */
 int pass_run_deletions(struct two_way_pass *pass) {
     confirm_drop_returned(pass);
+    if (!pass->up.is_partial && !has_step(pass, STEP_REMOVE)) {
+        places_settle(pass);
+    }
     if (merge_date_failures(&pass->merge, !pass->up.is_partial, sys_wall_ms())) {
         pass_repeat_whole(pass);
     }

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "cli/sync/twoway/status_internal.h"
+#include "cli/tree/disk/digest_file.h"
 #include "cli/tree/list/ignore_lines.h"
 #include "cli/tree/list/ignore_text.h"
-#include "cli/tree/list/scan.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/prefix.h"
@@ -19,23 +19,13 @@
 
 #define FORMER_PATH TWO_WAY_HOME "/former-rules"
 #define FORMER_NAME_SIZE (sizeof(FORMER_PATH "/") + 4 * sizeof(uint64_t) + sizeof(".new"))
+#define KEPT_TEXT \
+    ", so it is now in " IGNORE_OWN_PATH ", and no edits of it leave or arrive; remove it there to share it"
 #define KEPT_PATHS_MAX 200 /* at once; each costs time for every path */
-#define IGNORED_PATHS_MAX 65536
 
 bool private_is_shared(const struct two_way_pass *pass, struct row_path path) {
     return base_has(&pass->sync->base, BASE_AGREED, rows_key(path)) ||
            entries_find(&pass->up.destination, path.path, path.is_directory);
-}
-
-static void scan(struct two_way_pass *pass, const struct tree_scope *scope, struct filter *filter,
-                 struct tree_entries *out) {
-    scan_tree(&(const struct scan_params){.root = pass->sync->root,
-                                          .filter = filter,
-                                          .stored = &(const struct tree_entries){0},
-                                          .accepts_vanished = true,
-                                          .one_file_system = true,
-                                          .interrupt_fd = pass->up.interrupt_fd},
-              scope, out);
 }
 
 /* ---- former rules ------------------------------------------------------------------------------------------------ */
@@ -182,14 +172,8 @@ static int keep_paths(struct two_way *sync, const struct tree_entries *local, co
     return error;
 }
 
-static bool has_content(void *ctx, const struct tree_entry *file, const struct digest *digest) {
-    const struct two_way *sync = ctx;
-    struct digest found;
-    return scan_digest(sync->root, file, &found) && digest_equal(&found, digest);
-}
-
 /* The edits of a shared file were private too while it was ignored. */
-static bool has_private_content(struct two_way *sync, const struct tree_entry *entry) {
+bool private_has_content(struct two_way *sync, const struct tree_entry *entry) {
     struct agreed_row row;
     if (!rows_get(&sync->base, rows_key((struct row_path){entry->path, entry->is_directory}), entry->path, &row)) {
         return !clutter_is_name(sys_base_name(entry->path));
@@ -197,14 +181,32 @@ static bool has_private_content(struct two_way *sync, const struct tree_entry *e
     if (entry->is_directory) {
         return entry->state != ENTRY_PRESENT;
     }
-    const uint64_t stamp =
-        stamp_of_local(&sync->volume, entry->inode, entry->size, entry->metadata.mtime_ns, entry->ctime_ns);
-    return stamp != row.stamp[SIDE_LOCAL] && !has_content(sync, entry, &row.digest);
+    return stamp_of_entry(&sync->volume, entry) != row.stamp[SIDE_LOCAL] && !read_has_digest(sync, entry, &row.digest);
+}
+
+/* The user of this machine has not given up the lines that have lost a conflict. */
+static bool has_conflict_copy(const struct tree_entries *local, const struct ignore_file *file) {
+    struct digest digest;
+    digest_bytes(file->bytes.bytes, file->bytes.size, &digest);
+    for (size_t i = entries_position(local, file->path, false); i < local->count; i++) {
+        if (!starts_with(local->all[i]->path, file->path)) {
+            break;
+        }
+        if (conflict_is_name_for(sys_base_name(local->all[i]->path), IGNORE_SHARED_PATH, &digest)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A stored version may cover the same paths, and vanish before it arrives. While its successor has a mistake, a former
  * version is the last usable one. */
-static bool has_ended(const struct ignore_set *rules, const struct ignore_file *file) {
+static bool has_ended(void *ctx, const struct ignore_file *file) {
+    const struct two_way_pass *pass = ctx;
+    const struct ignore_set *rules = &pass->sync->ignore.rules;
+    if (file->holders != IGNORE_FORMER || has_conflict_copy(&pass->up.source, file)) {
+        return false;
+    }
     EACH_IGNORE_FILE(other, rules) {
         if (other->holders == IGNORE_STORED) {
             return false;
@@ -212,25 +214,25 @@ static bool has_ended(const struct ignore_set *rules, const struct ignore_file *
     }
     const struct ignore_file *local = ignore_set_find(rules, file->path, IGNORE_LOCAL);
     const struct ignore_file *stored = ignore_set_find(rules, file->path, IGNORE_STORED);
-    return file->holders == IGNORE_FORMER && !(local && local->mistake) && !(stored && stored->mistake);
+    return !(local && local->mistake) && !(stored && stored->mistake);
 }
 
 /* Returns an errno. */
 static int keep_uncovered(struct two_way_pass *pass, struct filter *ended) {
     struct tree_entries local = {0};
     int error = 0;
-    scan(pass, &pass->scope, &pass->up_options.filter, &local);
+    const struct scan_params params =
+        read_scan_params(pass->sync->root, &pass->up_options.filter, pass->up.interrupt_fd);
+    scan_tree(&params, &pass->scope, &local);
     for (size_t i = 0; i < local.count; i++) {
         struct tree_entry *entry = local.all[i];
         const bool is_uncovered = plan_selects(&pass->up_options.filter, entry) && !plan_selects(ended, entry);
         entry->hints.is_kept =
-            (i > 0 && entry->parent->hints.is_kept) || (is_uncovered && has_private_content(pass->sync, entry));
+            (i > 0 && entry->parent->hints.is_kept) || (is_uncovered && private_has_content(pass->sync, entry));
         error = entry->state == ENTRY_UNREADABLE && entry->error != EACCES ? EIO : error;
     }
     if (error == 0) {
-        error = keep_paths(pass->sync, &local,
-                           "another machine no longer ignores it, so it is now in " IGNORE_OWN_PATH
-                           "; remove it there to share it");
+        error = keep_paths(pass->sync, &local, "another machine no longer ignores it" KEPT_TEXT);
     }
     entries_release(&local);
     return error;
@@ -238,7 +240,8 @@ static int keep_uncovered(struct two_way_pass *pass, struct filter *ended) {
 
 static void end_former(struct two_way_pass *pass) {
     struct ignore_set *rules = &pass->sync->ignore.rules, ended = {0};
-    if (pass->up.is_partial || pass->sync->params.options->dry_run || !ignore_set_split(rules, has_ended, &ended)) {
+    if (pass->up.is_partial || pass->sync->params.options->dry_run ||
+        !ignore_set_split(rules, has_ended, pass, &ended)) {
         return;
     }
     const int error = keep_uncovered(pass, &ended.head);
@@ -254,26 +257,15 @@ static void end_former(struct two_way_pass *pass) {
     ignore_set_join(rules, &ended);
 }
 
-/* ---- renamed directories ----------------------------------------------------------------------------------------- */
-
-static bool is_gone(void *ctx, const char *path) {
-    const struct two_way_pass *pass = ctx;
-    struct stat st;
-    return fstatat(pass->sync->root, path, &st, AT_SYMLINK_NOFOLLOW) != 0 && (errno == ENOENT || errno == ENOTDIR);
-}
-
-/* Once the old paths are removed, no pass can recognize the rename. So a failure stops this one. */
+/* Once the base has the new places, no pass can recognize a move. So a failure stops this one. */
 int private_keep(struct two_way_pass *pass) {
     struct transfer *up = &pass->up;
-    if (pass->sync->home < 0 || pass->sync->ignore.rules.count == 0) {
+    if (pass->sync->home < 0) {
         return CLI_DONE;
     }
     end_former(pass);
-    moves_find_uncovered(&pass->sync->base, (struct tree_entries *[]){&up->source, &up->destination},
-                         &pass->up_options.filter, is_gone, pass);
-    const int error = keep_paths(pass->sync, &up->source,
-                                 "it was ignored until its directory was renamed, so it is now in " IGNORE_OWN_PATH
-                                 "; remove it there to share it");
+    places_find_uncovered(pass);
+    const int error = keep_paths(pass->sync, &up->source, "it was ignored at its last path" KEPT_TEXT);
     if (error == 0) {
         return CLI_DONE;
     }
@@ -282,41 +274,4 @@ int private_keep(struct two_way_pass *pass) {
                           error == EFBIG
                               ? "a renamed directory has uncovered too many paths; give the rules its new name"
                               : strerror(error));
-}
-
-/* ---- files that have moved to an ignored path -------------------------------------------------------------------- */
-
-void private_note_ignored(struct two_way *sync, const char *path) {
-    struct tree_entries *paths = &sync->ignore.paths;
-    const bool is_own = strstr(path, TWO_WAY_HOME) || strstr(path, PARTIAL_START);
-    if (!is_own && paths->count <= IGNORED_PATHS_MAX && !clutter_is_path(path) &&
-        !ignore_set_is_junk(&sync->ignore.rules, path)) {
-        (void)entries_add(paths, paths->count < IGNORED_PATHS_MAX ? path : "", false);
-    }
-}
-
-void private_hold_hidden(struct two_way_pass *pass) {
-    const struct tree_entries *ignored = &pass->sync->ignore.paths;
-    struct filter own_names = {.rules = pass->up_options.filter.rules, .count = TWO_WAY_OWN_NAMES};
-    struct tree_entries hidden = {0};
-    struct tree_scope scope;
-    if (ignored->count == 0 || !moves_may_hide(&pass->merge)) {
-        return;
-    }
-    struct tree_path *paths = calloc(ignored->count, sizeof(*paths));
-    CHECK(paths);
-    for (size_t i = 0; i < ignored->count; i++) {
-        paths[i].path = ignored->all[i]->path;
-    }
-    scope_init(&scope, paths, ignored->count);
-    scan(pass, &scope, &own_names, &hidden);
-    const struct tree_entry *example =
-        moves_hold_hidden(&pass->merge, &hidden, &pass->up_options.filter, has_content, pass->sync);
-    if (example) {
-        cli_warning("%s/%s has moved to an ignored path, which the other machines would take for a deletion",
-                    pass->up.from, example->path);
-    }
-    entries_release(&hidden);
-    scope_release(&scope);
-    free(paths);
 }

@@ -6,7 +6,6 @@
 #include "cli/term/interrupt.h"
 #include "cli/tree/disk/digest_file.h"
 #include "cli/tree/list/remote_index.h"
-#include "cli/tree/list/scan.h"
 #include "cli/tree/disk/secret_file.h"
 #include "cli/tree/disk/tick.h"
 #include "cli/sync/twoway/flush_internal.h"
@@ -38,7 +37,17 @@ static bool omit_if_unchanged(void *ctx, struct tree_entry *local) {
     return true;
 }
 
-static int scan_directory(struct two_way_pass *pass) {
+struct scan_params read_scan_params(int root, struct filter *filter, int interrupt_fd) {
+    static const struct tree_entries nothing;
+    return (struct scan_params){.root = root,
+                                .filter = filter,
+                                .stored = &nothing,
+                                .accepts_vanished = true,
+                                .one_file_system = true,
+                                .interrupt_fd = interrupt_fd};
+}
+
+int read_directory(struct two_way_pass *pass) {
     const struct two_way *sync = pass->sync;
     struct transfer *up = &pass->up;
     for (size_t i = 0; i < up->destination.count; i++) {
@@ -94,7 +103,7 @@ int read_listings(struct two_way_pass *pass) {
         entries_release(&up->source);
         entries_release(&up->destination);
         TRY(tree_folder_kind.list(&up->target_side, &pass->scope, &up->destination));
-        TRY(scan_directory(pass));
+        TRY(read_directory(pass));
     } while (!scope_is_whole(&pass->scope) && scope_widen(&pass->scope, &up->source, &up->destination));
     up->is_partial = !scope_is_whole(&pass->scope);
     return refuse_restricted_login(pass);
@@ -105,6 +114,22 @@ int read_listings(struct two_way_pass *pass) {
 uint64_t read_stamp(const struct volume *volume, const struct stat *st) {
     return stamp_of_local(volume, st->st_ino, (uint64_t)st->st_size, metadata_time_of(&st->st_mtim),
                           metadata_time_of(&st->st_ctim));
+}
+
+bool read_status(const struct two_way *sync, const char *path, struct stat *out) {
+    char whole[2 * PATH_MAX];
+    (void)snprintf(whole, sizeof(whole), "%s/%s", sync->params.directory->root, path);
+    return fstatat(AT_FDCWD, whole, out, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+bool read_is_missing(const struct two_way *sync, const char *path) {
+    struct stat st;
+    return fstatat(sync->root, path, &st, AT_SYMLINK_NOFOLLOW) != 0 && (errno == ENOENT || errno == ENOTDIR);
+}
+
+bool read_has_digest(const struct two_way *sync, const struct tree_entry *file, const struct digest *digest) {
+    struct digest found;
+    return scan_digest(sync->root, file, &found) && digest_equal(&found, digest);
 }
 
 bool read_is_as_listed(const struct two_way_pass *pass, const struct merge_item *item, const struct stat *st) {

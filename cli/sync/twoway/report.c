@@ -98,6 +98,9 @@ const char *report_cause(const struct two_way_pass *pass, const struct merge_ite
     if (item->state == ITEM_BUSY) {
         return "a program has it open for writing, so it is not replaced or deleted yet";
     }
+    if (item->is_shut_out) {
+        return "a file and a directory have this name, and ignored files keep one in place; rename one of the two";
+    }
     if (is_final && (item->state == ITEM_STALE || item->must_repeat)) {
         return "it keeps changing; retry";
     }
@@ -116,9 +119,9 @@ static void report_holds(const struct two_way_pass *pass, enum side side, uint64
         return;
     }
     cli_error("sync: %s may have lost files by accident, so the deletion of %" PRIu64
-              " files in %s is held back; run this sync "
+              " file%s in %s is held back; run this sync "
               "once %swith --restore-held to copy them back, or with --allow-empty to delete them",
-              loser, count, keeper, pass->sync->params.watches ? "without --watch, and " : "");
+              loser, count, count == 1 ? "" : "s", keeper, pass->sync->params.watches ? "without --watch, and " : "");
 }
 
 void report_problems(struct two_way_pass *pass) {

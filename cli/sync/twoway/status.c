@@ -180,7 +180,7 @@ static bool judge(const struct two_way_pass *pass, const struct merge_item *item
     const bool is_open = item->state == ITEM_OPEN;
     *ret_detail = NULL;
     const bool has_failed = item->state == ITEM_FAILED || item->state == ITEM_FORBIDDEN || item->state == ITEM_BUSY;
-    if (has_failed) {
+    if (has_failed || item->is_shut_out) {
         *ret_kind = item->lacks_space ? SYNC_SPACE : SYNC_FAILURE;
         *ret_detail = report_cause(pass, item);
         return true;

@@ -15,7 +15,7 @@ void status_note_problems(struct two_way_pass *pass);       /* before their caus
 void status_end_pass(const struct two_way_pass *pass, int exit_code);
 
 static inline const char *status_describe_hold(bool is_local) {
-    return is_local ? "it is missing in the folder" : "it is missing here";
+    return is_local ? "it is missing in the folder" : "it is missing here, or has moved to an ignored path";
 }
 
 struct status_news {

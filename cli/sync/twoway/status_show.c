@@ -7,7 +7,6 @@
 #include "cli/term/shell_text.h"
 #include "cli/tree/copy/ignore_files.h"
 #include "cli/tree/disk/secret_file.h"
-#include "cli/tree/list/scan.h"
 #include "cli/sync/twoway/status_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -33,14 +32,12 @@ static bool is_conflict_copy(const struct tree_entry *entry) {
 }
 
 static bool is_outgoing(const struct two_way *sync, const struct tree_entry *entry) {
-    const uint64_t stamp =
-        stamp_of_local(&sync->volume, entry->inode, entry->size, entry->metadata.mtime_ns, entry->ctime_ns);
     struct agreed_row row;
     const bool has_row = rows_get(&sync->base, rows_key((struct row_path){entry->path, false}), entry->path, &row);
     if (has_row && row.mark == ROW_COPIED) {
         return row.size != entry->size || row.time_ns[SIDE_LOCAL] != entry->metadata.mtime_ns;
     }
-    if (has_row && row.stamp[SIDE_LOCAL] == stamp) {
+    if (has_row && row.stamp[SIDE_LOCAL] == stamp_of_entry(&sync->volume, entry)) {
         return false;
     }
     return !S_ISREG(entry->metadata.mode) || !secret_file_at(sync->root, entry->path, entry->size);
@@ -96,21 +93,11 @@ static int list_directory(struct two_way_pass *pass) {
     TRY(home_enter(pass->sync));
     TRY(ignore_begin(pass));
     node_guard_init(&up->source_side.guard, up->options->args->dir);
-    scan_tree(&(const struct scan_params){.root = pass->sync->root,
-                                          .root_path = up->from,
-                                          .filter = &up->options->filter,
-                                          .guard = &up->source_side.guard,
-                                          .stored = &(const struct tree_entries){0},
-                                          .drops_acls = true,
-                                          .accepts_vanished = true,
-                                          .one_file_system = true,
-                                          .interrupt_fd = -1},
-              &pass->scope, &up->source);
-    TRY(ignore_review(pass));
     up->source_side.root = pass->sync->root;
-    up->ignored = ignore_files_count(up, &pass->sync->params.options->filter, &(const struct tree_entries){0});
-    const struct tree_entry *root = up->source.all[0];
-    return root->state == ENTRY_PRESENT ? CLI_DONE : transfer_error(up, up->from, "", transfer_state_text(root));
+    TRY(read_directory(pass));
+    TRY(ignore_review(pass));
+    up->ignored = ignore_files_count(up, &pass->sync->params.options->filter, &up->destination);
+    return CLI_DONE;
 }
 
 /* ---- text -------------------------------------------------------------------------------------------------------- */

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "cli/tree/copy/trash.h"
-#include "cli/tree/list/scan.h"
 #include "cli/sync/twoway/internal.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
@@ -100,12 +99,9 @@ void trash_thin(const struct two_way *sync, uint64_t allowed_bytes) {
         return;
     }
     scope_init(&scope, NULL, 0);
-    scan_tree(&(const struct scan_params){.root = trash,
-                                          .filter = &(struct filter){0},
-                                          .stored = &(const struct tree_entries){0},
-                                          .one_file_system = true,
-                                          .interrupt_fd = -1},
-              &scope, &listing);
+    struct filter all = {0};
+    const struct scan_params params = read_scan_params(trash, &all, -1);
+    scan_tree(&params, &scope, &listing);
     surplus_select(&listing, allowed_bytes);
     for (size_t i = 0; i < listing.count; i++) {
         if (listing.all[i]->plan.taken) {

@@ -79,7 +79,7 @@ void two_way_close(struct two_way *sync) {
     key_set_clear(&sync->confirmed.keys);
     ignore_set_release(&sync->ignore.rules);
     key_set_clear(&sync->ignore.kept);
-    entries_release(&sync->ignore.paths);
+    entries_release(&sync->ignore.marked);
     sys_close(sync->watcher_lock);
     CHECK(pthread_mutex_destroy(&sync->mutex) == 0);
     free(sync);
@@ -221,10 +221,6 @@ static void fail_paths(const struct tree_pass *hooks) {
     }
 }
 
-bool two_way_ignores(struct two_way *sync, const char *path) {
-    return ignore_covers_mark(sync, path);
-}
-
 static bool concerns_users(struct two_way *sync, const struct tree_pass *hooks) {
     for (size_t i = 0; i < hooks->path_count; i++) {
         if (!two_way_ignores(sync, hooks->paths[i].path)) {
@@ -238,14 +234,12 @@ static bool concerns_users(struct two_way *sync, const struct tree_pass *hooks) 
  */
 static bool is_echo(const struct two_way *sync, const struct tree_path *marked) {
     const uint64_t key = rows_key((struct row_path){marked->path, false});
-    char path[2 * PATH_MAX];
     struct agreed_row row;
     struct stat st;
     if (!marked->is_move || sync->volume.basis != VOLUME_NATIVE || !rows_get(&sync->base, key, marked->path, &row)) {
         return false;
     }
-    (void)snprintf(path, sizeof(path), "%s/%s", sync->params.directory->root, marked->path);
-    if (base_has(&sync->base, BASE_INTENT, key) || fstatat(AT_FDCWD, path, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+    if (base_has(&sync->base, BASE_INTENT, key) || !read_status(sync, marked->path, &st)) {
         return false;
     }
     return row.stamp[SIDE_LOCAL] == read_stamp(&sync->volume, &st);

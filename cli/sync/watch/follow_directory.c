@@ -297,6 +297,18 @@ static void file_changed(struct directory_follower *f, const char *path, uint32_
     mirror_unlock(f->mirror);
 }
 
+/* A deleted file has not moved to an ignored directory, so the pass need not search those. A move may be that of a new
+ * file with such a path. */
+static void note_departure(struct mirror *mirror, const char *path, uint32_t mask) {
+    (void)mirror_lock(mirror);
+    if (mask & IN_MOVED_FROM) {
+        key_set_clear(&mirror->unlinked);
+    } else if (mirror->unlinked.count < DIRTY_MAX) {
+        key_set_add(&mirror->unlinked, base_path_key(path));
+    }
+    mirror_unlock(mirror);
+}
+
 static void child_changed(struct directory_follower *f, const char *path, uint32_t mask) {
     bool is_deep = (mask & NAME_EVENTS) != 0;
     if (!(mask & IN_ISDIR)) {
@@ -332,6 +344,9 @@ static void take_event(struct directory_follower *f, const struct inotify_event 
     } else if (event->len > 0) {
         child_path(watch, event->name, path);
         child_changed(f, path, event->mask);
+        if (f->mirror->two_way && (event->mask & (IN_DELETE | IN_MOVED_FROM))) {
+            note_departure(f->mirror, path, event->mask);
+        }
     } else if (is_root) {
         mirror_mark(f->mirror, MARK_ENTRY, "");
     }

@@ -53,6 +53,7 @@ struct mirror {
     uint64_t folder_ms; /* the last confirmation of the folder in a two-way sync */
     struct pacing pacing;
     struct closed_files closed;
+    struct key_set unlinked; /* the paths of the files that were deleted since the last move or rest */
     uint64_t copied, bytes, removed, whole_passes, failed_passes;
 };
 

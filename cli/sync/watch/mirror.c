@@ -113,6 +113,14 @@ static void path_postponed(void *mirror, const char *path) {
     mirror_unlock(mirror);
 }
 
+static bool was_unlinked(void *ctx, const char *path) {
+    struct mirror *mirror = ctx;
+    (void)mirror_lock(mirror);
+    const bool is_found = key_set_has(&mirror->unlinked, base_path_key(path));
+    mirror_unlock(mirror);
+    return is_found;
+}
+
 static void print_counts(const struct tree_counts *counts, bool is_whole, bool has_succeeded) {
     char time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX], ignored[sizeof(",  ignored") + 3 * sizeof(counts->ignored)] = "";
     if (!is_whole && has_succeeded && counts->copied == 0 && counts->removed == 0) {
@@ -210,6 +218,7 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
                              .check_source = mirror->source->swarm ? mirror_source_check : NULL,
                              .failed = path_failed,
                              .again = path_changed,
+                             .was_unlinked = was_unlinked,
                              .postponed = batch->may_delete ? NULL : path_postponed,
                              .ctx = mirror};
     const int exit_code = sync_pass(mirror, &pass);
@@ -261,6 +270,9 @@ void mirror_step(struct mirror *mirror, int interrupt_fd) {
     if (!has_leftovers) {
         hold_expire_arrivals(&mirror->pair.past, sys_boot_ms());
     }
+    if (dirty_idle_until_ms(dirty) != 0) {
+        key_set_clear(&mirror->unlinked);
+    }
     pacing_mark_due(&mirror->pacing, dirty, sys_boot_ms());
     if (mirror->two_way && has_leftovers) {
         dirty_drop(dirty, is_ignored, mirror->two_way); /* A deletion waits until no other mark comes. */
@@ -302,6 +314,7 @@ void mirror_close(struct mirror *mirror) {
     } else {
         pair_close(&mirror->pair);
     }
+    key_set_clear(&mirror->unlinked);
     closed_files_release(&mirror->closed);
     pacing_release(&mirror->pacing);
     dirty_release(&mirror->dirty);

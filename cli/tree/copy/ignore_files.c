@@ -91,7 +91,7 @@ static int check_count(const struct rules_place *place) {
 /* ---- local files ------------------------------------------------------------------------------------------------- */
 
 static int check_local(const struct rules_place *place, int directory, const struct ignore_file *file) {
-    if (place->side->transfer->pass && file->is_read && live_find_writer(directory, place->name) == WRITER_PRESENT) {
+    if (file->is_read && live_find_writer(directory, place->name) == WRITER_PRESENT) {
         return refuse(place, ": ", "a program is writing it");
     }
     return file->mistake ? refuse(place, "", file->mistake) : check_count(place);

@@ -46,6 +46,8 @@ struct tree_pass {
     void (*failed)(void *ctx, const char *path);
     /* Of a two-way sync: receives each path whose result needs a further pass. */
     void (*again)(void *ctx, const char *path);
+    /* Of a two-way sync: whether this local file was deleted for certain, and not moved. May be NULL. */
+    bool (*was_unlinked)(void *ctx, const char *path);
     /* Unless it is NULL, the pass deletes nothing, and this receives each path that it would have deleted. */
     void (*postponed)(void *ctx, const char *path);
     /* Receive each entry of the source: before the plan, where the first may set `is_deferred`; and after its copy.

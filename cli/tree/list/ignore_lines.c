@@ -30,6 +30,7 @@ static const struct foreign_syntax {
 } foreign_syntaxes[] = {
     {"^[(][?][a-z][)]", "the flags of Syncthing are not supported: remove it, and write [Aa] for either case"},
     {"//|(^|/)\\.\\.?(/|$)|^(~|[$]HOME|%[A-Za-z]+%|[A-Za-z]:)/", MATCHES_NOTHING},
+    {"^[A-Za-z]:_", MATCHES_NOTHING}, /* with a doubled backslash */
     {"[ \t]#([^0-9]|$)|[ \t][ \t]#", "a comment cannot follow a pattern: give it a line of its own"},
     {"^(\".*\"|'.*'|`.*`|\u201c.*\u201d|\u2018.*\u2019|\u201e.*\u201c)/?$", "quotes are part of the name: remove them"},
     {"^([-+][!/]?|[.:][-+]?|dir-merge)[ \t]", "the rules of rsync are not supported: write PATTERN or !PATTERN"},

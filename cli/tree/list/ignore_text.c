@@ -137,12 +137,18 @@ static bool is_absence(int error) {
     return error == ENOENT || error == ENOTDIR || error == ELOOP;
 }
 
-/* Notepad adds that extension. A listing shows such a name of the shared file, but not of the machine's own. */
+/* Notepad adds the extension. A listing shows a misnamed shared file, but not the machine's own. */
 static int examine_misnamed(int directory, const char *name, struct ignore_content *out) {
     char misnamed[PATH_MAX];
     struct stat st;
     (void)snprintf(misnamed, sizeof(misnamed), "%s.txt", name);
     out->cause = "its lines are in ignore.txt, where they have no effect; rename that file";
+    if (fstatat(directory, misnamed, &st, AT_SYMLINK_NOFOLLOW) == 0) {
+        return 0;
+    }
+    (void)snprintf(misnamed, sizeof(misnamed), "%.*s" IGNORE_SHARED_PATH, (int)(sys_base_name(name) - name), name);
+    out->cause =
+        "its lines are in " TWO_WAY_HOME "/" IGNORE_SHARED_PATH ", where they have no effect; rename that file";
     return fstatat(directory, misnamed, &st, AT_SYMLINK_NOFOLLOW) == 0 ? 0 : errno;
 }
 

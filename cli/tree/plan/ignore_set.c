@@ -39,11 +39,46 @@ static void add_reading(struct filter *loose, const struct filter_rule *rule, co
     free(folded);
 }
 
+/* A user has copied a name such as "Tax [2024]". */
+static void add_literal_reading(struct filter *loose, const struct filter_rule *rule) {
+    char *quoted = calloc(2 * strlen(rule->text) + 1, 1), *end = quoted;
+    CHECK(quoted);
+    for (const char *at = rule->text; *at != '\0'; at++) {
+        if (*at == '[') {
+            *end++ = '\\';
+        }
+        *end++ = *at;
+    }
+    add_reading(loose, rule, quoted);
+    free(quoted);
+}
+
+/* A user has written a list such as "Private, Tax". A part with a wildcard could match far too much, as in "*,v". */
+static void add_listed_names(struct filter *loose, const struct filter_rule *rule) {
+    if (!strpbrk(rule->text, ",;") || strpbrk(rule->text, "*?\\")) {
+        return;
+    }
+    char *names = strdup(rule->text);
+    CHECK(names);
+    for (char *rest = names; rest;) {
+        const char *name = strsep(&rest, ",;");
+        add_reading(loose, rule, name + strspn(name, " "));
+    }
+    free(names);
+}
+
 /* Brackets choose the case on purpose, as in "[A-Z]*". A path may begin outside the tree, as in "/home/anna/ROOT/a". */
 static void add_loose_rule(struct filter *loose, const struct filter_rule *rule, const char *root_name) {
     const size_t size = strlen(root_name);
-    if (rule->kind == FILTER_EXCLUDE && (rule->is_junk || strchr(rule->text, '['))) {
+    if (rule->kind == FILTER_EXCLUDE && rule->is_junk) {
         return;
+    }
+    if (rule->kind == FILTER_EXCLUDE && strchr(rule->text, '[')) {
+        add_literal_reading(loose, rule);
+        return;
+    }
+    if (rule->kind == FILTER_EXCLUDE) {
+        add_listed_names(loose, rule);
     }
     add_reading(loose, rule, rule->text);
     for (const char *at = rule->text, *slash; size > 0 && (slash = strchr(at, '/')) != NULL; at = slash + 1) {
@@ -120,11 +155,10 @@ static void move_file(struct filter **link, struct ignore_set *from, struct igno
     to->count++;
 }
 
-bool ignore_set_split(struct ignore_set *set,
-                      bool (*selects)(const struct ignore_set *set, const struct ignore_file *file),
+bool ignore_set_split(struct ignore_set *set, bool (*selects)(void *ctx, const struct ignore_file *file), void *ctx,
                       struct ignore_set *out) {
     for (struct filter **link = &set->head.next; *link;) {
-        if (selects(set, (const struct ignore_file *)*link)) {
+        if (selects(ctx, (const struct ignore_file *)*link)) {
             move_file(link, set, out);
         } else {
             link = &(*link)->next;
@@ -305,7 +339,7 @@ void ignore_doubt_describe(const struct ignore_doubt *doubt, const char *path, c
         return;
     }
     (void)snprintf(out, IGNORE_MESSAGE_SIZE,
-                   "%s:%zu: it does not protect '%s', which differs in case, Unicode form or the start of its path; "
-                   "correct the line, or add one with '!' if that path is not private",
+                   "%s:%zu: it does not protect '%s'; give that path a line in its exact spelling, with a backslash "
+                   "before any [, or one that starts with '!' if it is not private",
                    doubt->file->path, doubt->line, path);
 }

@@ -58,8 +58,7 @@ void ignore_set_forget(struct ignore_set *set, const char *path, enum ignore_hol
 void ignore_set_sweep(struct ignore_set *set);
 void ignore_set_release(struct ignore_set *set);
 /* Moves the selected files to an empty set, and returns whether there are any. The second function brings them back. */
-bool ignore_set_split(struct ignore_set *set,
-                      bool (*selects)(const struct ignore_set *set, const struct ignore_file *file),
+bool ignore_set_split(struct ignore_set *set, bool (*selects)(void *ctx, const struct ignore_file *file), void *ctx,
                       struct ignore_set *out);
 void ignore_set_join(struct ignore_set *set, struct ignore_set *part);
 
