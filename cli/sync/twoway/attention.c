@@ -13,12 +13,10 @@
 #include "cli/term/connect.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/shell_text.h"
-#include "cli/term/state_home.h"
 #include "cli/sync/twoway/user_command_internal.h"
 #include "cli/sync/twoway/status_internal.h"
 #include "cli/term/logs.h"
 #include "crypto/check.h"
-#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/codec.h"
@@ -27,7 +25,6 @@
 #include "node/system/poller.h"
 #include "node/system/system.h"
 
-#define COMMAND_TIMEOUT_MS 30000
 #define PUBLISH_TIMEOUT_MS 2000
 #define PUBLISH_EVERY_MS 60000 /* unless the problems have changed */
 #define PAUSE_MS 500           /* between two rounds */
@@ -157,30 +154,18 @@ static void write_message(const struct sync_summary *summary, const char *direct
                    summary->directory, problems, SHELL_WORD(directory));
 }
 
-static bool run_with(const char *command, const char *directory, const char *kinds, const char *message,
-                     int interrupt_fd) {
-    const struct user_variable variables[] = {
-        {"SHOAL_SYNC_DIRECTORY", directory}, {"SHOAL_SYNC_PROBLEMS", kinds}, {"SHOAL_SYNC_MESSAGE", message}};
-    return user_command_run("--notify", command, variables, COUNT_OF(variables), COMMAND_TIMEOUT_MS, interrupt_fd);
-}
-
-/* The directory may be missing, so this goes by the path that the user has typed. */
-static void find_refusal_file(const char *directory, char out[PATH_MAX]) {
-    char name[HEX_SIZE(sizeof(uint64_t))];
-    (void)snprintf(name, sizeof(name), "%016" PRIx64, base_path_key(directory));
-    state_home_find("watchers", name, ".refused", out);
-}
-
+/* The directory may be missing, so its file goes by the path that the user has typed. */
 void attention_report_refusal(const char *directory, const char *command) {
     char file[PATH_MAX], real[PATH_MAX], message[MESSAGE_SIZE];
-    find_refusal_file(directory, file);
+    home_find_watcher_file(directory, ".refused", file);
     if (!command || command[0] == '\0' || access(file, F_OK) == 0) {
         return;
     }
     (void)snprintf(message, sizeof(message), "%s needs attention: its sync cannot start. To see why, run: %s",
                    sys_base_name(directory), SHELL_COMMAND(&(const struct cli_args){0}, "sync --two-way", directory));
-    const char *path = realpath(directory, real) ? real : directory;
-    if (run_with(command, path, sync_problem_name(SYNC_ERROR), message, -1) && sys_make_parents(file, S_IRWXU)) {
+    const struct user_notice notice = {realpath(directory, real) ? real : directory, sync_problem_name(SYNC_ERROR),
+                                       message};
+    if (user_command_run(command, &notice, -1) && sys_make_parents(file, S_IRWXU)) {
         sys_close(openat(AT_FDCWD, file, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
     }
 }
@@ -188,7 +173,7 @@ void attention_report_refusal(const char *directory, const char *command) {
 /* The end of that problem is news too. */
 static void take_refusal(struct attention *a) {
     char file[PATH_MAX];
-    find_refusal_file(a->sync->params.directory->root, file);
+    home_find_watcher_file(a->sync->params.directory->root, ".refused", file);
     if (unlinkat(AT_FDCWD, file, 0) == 0) {
         a->reported.kinds |= (uint64_t)1 << SYNC_ERROR;
     }
@@ -211,7 +196,7 @@ static void run_command(struct attention *a) {
     }
     write_message(summary, directory, message);
     a->rerun_ms = 0;
-    if (run_with(a->command, directory, kinds, message, a->interrupt_fd)) {
+    if (user_command_run(a->command, &(const struct user_notice){directory, kinds, message}, a->interrupt_fd)) {
         save_reported(a);
     } else if (a->reruns < RERUNS_MAX) {
         a->rerun_ms = sys_boot_ms() + ((uint64_t)RERUN_MS << a->reruns++);

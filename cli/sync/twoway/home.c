@@ -334,14 +334,19 @@ int home_create(struct two_way *sync, const struct tree_entries *local) {
     return local_recover(sync);
 }
 
+void home_find_watcher_file(const char *directory, const char *suffix, char out[PATH_MAX]) {
+    char name[HEX_SIZE(sizeof(uint64_t))];
+    (void)snprintf(name, sizeof(name), "%016" PRIx64, base_path_key(directory));
+    state_home_find("watchers", name, suffix, out);
+}
+
 /* This lock lasts between passes, so it is not on the synced disk. Two watchers would be safe, but useless. */
 int home_lock_watcher(struct two_way *sync) {
-    char real[PATH_MAX], name[HEX_SIZE(sizeof(uint64_t))], file[PATH_MAX];
+    char real[PATH_MAX], file[PATH_MAX];
     if (!realpath(root_of(sync), real)) {
         return fail(sync, "");
     }
-    (void)snprintf(name, sizeof(name), "%016" PRIx64, base_path_key(real));
-    state_home_find("watchers", name, ".lock", file);
+    home_find_watcher_file(real, ".lock", file);
     if (file[0] != '\0' && sys_make_parents(file, S_IRWXU)) {
         sync->watcher_lock = openat(AT_FDCWD, file, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
     }

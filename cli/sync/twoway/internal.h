@@ -99,6 +99,8 @@ struct two_way_pass {
     uint64_t confirmed_stamp;   /* of the record that the sync had before the listings */
     bool is_entered, is_background, must_repeat, has_steps;
     struct two_way_counts counts;
+    bool is_running; /* The status counts it, and these files. */
+    struct progress_amount arriving;
     /* In the background: */
     pthread_t thread;
     struct key_set claimed, claimed_sizes;
@@ -121,6 +123,7 @@ int home_note_allow_empty(struct two_way *sync);
 /* The base can name one version of the record of confirmations, whose files have returned. */
 bool home_ignores_confirmation(const struct two_way *sync, uint64_t stamp);
 int home_ignore_confirmation(struct two_way *sync, uint64_t stamp);
+void home_find_watcher_file(const char *directory, const char *suffix, char out[PATH_MAX]); /* outside the home */
 int home_lock_watcher(struct two_way *sync);
 
 /* ignore.c */

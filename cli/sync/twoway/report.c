@@ -11,7 +11,6 @@
 #include "node/base/name_escape.h"
 #include "node/system/libc.h"
 
-#define SHOWN_SIZE (2 * PATH_MAX)
 #define DAY_MS 86400000
 #define LOOKUP_TIMEOUT_MS 2000
 
@@ -24,17 +23,16 @@ static const struct tree_options *options_of(const struct two_way_pass *pass) {
 }
 
 /* JSON is UTF-8. */
-static const char *escaped(const char *name, char out[3 * SHOWN_SIZE]) {
-    CHECK(name_escape(name, out, 3 * SHOWN_SIZE));
+static const char *escaped(const char *name, char out[3 * SHOWN_PATH_SIZE]) {
+    CHECK(name_escape(name, out, 3 * SHOWN_PATH_SIZE));
     return out;
 }
 
 static const char *shown_name(const struct two_way_pass *pass, const struct merge_item *item, enum side side,
-                              char out[SHOWN_SIZE]) {
-    const char *root = side == SIDE_LOCAL ? pass->up.from : pass->up.to;
-    const struct row_path path = item_path(item);
-    const bool needs_slash = root[0] != '\0' && root[strlen(root) - 1] != '/';
-    (void)snprintf(out, SHOWN_SIZE, "%s%s%s%s", root, needs_slash ? "/" : "", path.path, path.is_directory ? "/" : "");
+                              char out[SHOWN_PATH_SIZE]) {
+    const size_t size =
+        strlen(transfer_join(side == SIDE_LOCAL ? pass->up.from : pass->up.to, item_entry(item)->path, out));
+    (void)snprintf(out + size, SHOWN_PATH_SIZE - size, "%s", item_entry(item)->is_directory ? "/" : "");
     return out;
 }
 
@@ -52,7 +50,7 @@ static void begin_json(struct two_way *sync) {
 static void print_action(struct two_way_pass *pass, const struct merge_item *item) {
     const bool is_stored =
         item->step == STEP_HOLD ? item->entry[SIDE_STORED] != NULL : step_target(item->step) == SIDE_STORED;
-    char shown[SHOWN_SIZE], text[3 * SHOWN_SIZE];
+    char shown[SHOWN_PATH_SIZE], text[3 * SHOWN_PATH_SIZE];
     const char *name = shown_name(pass, item, is_stored ? SIDE_STORED : SIDE_LOCAL, shown);
     if (options_of(pass)->json) {
         begin_json(pass->sync);
@@ -171,7 +169,7 @@ bool report_is_conflict(const struct merge_item *item) {
 static void print_json(const struct two_way_pass *last, bool is_up_to_date) {
     const struct two_way_counts *sum = &last->sync->counts, *counts = &last->counts;
     struct json_writer *json = &last->sync->json;
-    char shown[SHOWN_SIZE], text[3 * SHOWN_SIZE];
+    char shown[SHOWN_PATH_SIZE], text[3 * SHOWN_PATH_SIZE];
     begin_json(last->sync);
     if (options_of(last)->verbose || options_of(last)->dry_run) {
         json_close(json);
@@ -196,7 +194,7 @@ void report_summary(const struct two_way_pass *last, bool is_complete) {
     const struct two_way_counts *sum = &last->sync->counts, *counts = &last->counts;
     const bool is_up_to_date =
         is_complete && counts->failed + counts->held == 0 && !(options->dry_run && last->has_steps);
-    char text[SHOWN_SIZE];
+    char text[SHOWN_PATH_SIZE];
     uint64_t conflicts = 0;
     if (options->json) {
         print_json(last, is_up_to_date);

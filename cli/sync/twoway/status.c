@@ -31,16 +31,11 @@ struct trouble {
     char path[];
 };
 
-struct running_pass {
-    struct running_pass *next;
-    const struct two_way_pass *pass;
-    uint64_t incoming_files, incoming_bytes;
-};
-
 struct sync_status {
     pthread_mutex_t mutex; /* guards the rest; no thread holds it while it waits for the swarm or a command */
     struct trouble *troubles;
-    struct running_pass *running;
+    struct progress_amount arriving; /* in all running passes */
+    unsigned running;
     bool
         has_all_troubles; /* a whole pass has been judged; until then, the summary keeps the problems of the last run */
     bool has_news, has_stopped, is_remembered;
@@ -119,23 +114,12 @@ static void drop_trouble(struct sync_status *status, struct trouble *trouble) {
     free(trouble);
 }
 
-static void drop_running(struct sync_status *status, const struct two_way_pass *pass) {
-    for (struct running_pass **link = &status->running; *link; link = &(*link)->next) {
-        struct running_pass *running = *link;
-        if (running->pass == pass) {
-            *link = running->next;
-            free(running);
-            return;
-        }
-    }
-}
-
 void status_close(struct two_way *sync) {
     struct sync_status *status = sync->status;
     if (!status) {
         return;
     }
-    CHECK(!status->running && !status->waker);
+    CHECK(status->running == 0 && !status->waker);
     while (status->troubles) {
         drop_trouble(status, status->troubles);
     }
@@ -263,35 +247,38 @@ void status_note_problems(struct two_way_pass *pass) {
 
 static void count_incoming(struct sync_status *status) {
     struct sync_summary *summary = &status->news.summary;
-    summary->incoming_files = summary->incoming_bytes = 0;
-    for (const struct running_pass *running = status->running; running; running = running->next) {
-        summary->incoming_files += running->incoming_files;
-        summary->incoming_bytes += running->incoming_bytes;
-    }
+    summary->incoming_files = status->arriving.files;
+    summary->incoming_bytes = status->arriving.bytes;
     for (const struct trouble *trouble = status->troubles; trouble; trouble = trouble->hh.next) {
         summary->incoming_files += trouble->is_incoming;
         summary->incoming_bytes += trouble->incoming_bytes;
     }
 }
 
-void status_note_progress(const struct two_way_pass *pass) {
+static void count_pass(struct sync_status *status, struct two_way_pass *pass, bool is_running,
+                       struct progress_amount arriving) {
+    status->running = status->running - pass->is_running + is_running;
+    status->arriving.files += arriving.files - pass->arriving.files;
+    status->arriving.bytes += arriving.bytes - pass->arriving.bytes;
+    pass->is_running = is_running;
+    pass->arriving = arriving;
+}
+
+void status_note_progress(struct two_way_pass *pass) {
     if (!pass->sync->status) {
         return;
     }
     struct sync_status *status = lock(pass->sync);
-    struct running_pass *running = malloc(sizeof(*running));
-    CHECK(running);
-    drop_running(status, pass);
-    *running = (struct running_pass){.next = status->running, .pass = pass};
-    status->running = running;
+    struct progress_amount arriving = {0};
     EACH_ITEM(item, pass) {
         const struct trouble *trouble;
         HASH_FIND(hh, status->troubles, &item->key, sizeof(item->key), trouble);
         if (item->state == ITEM_NEW && !trouble && is_incoming(pass, item)) {
-            running->incoming_files++;
-            running->incoming_bytes += item->entry[SIDE_STORED]->size;
+            arriving.files++;
+            arriving.bytes += item->entry[SIDE_STORED]->size;
         }
     }
+    count_pass(status, pass, true, arriving);
     const uint64_t files_before = status->news.summary.incoming_files;
     count_incoming(status);
     if (status->news.summary.incoming_files != files_before) {
@@ -333,7 +320,7 @@ static bool has_left_nothing(const struct two_way_pass *pass) {
             return false;
         }
     }
-    return !status->running &&
+    return status->running == 0 &&
            problems[SYNC_HOLD].count + problems[SYNC_SPACE].count + problems[SYNC_FAILURE].count == 0;
 }
 
@@ -363,12 +350,12 @@ static void note_comparison(const struct two_way_pass *pass) {
     status->has_news = true;
 }
 
-void status_end_pass(const struct two_way_pass *pass, int exit_code) {
+void status_end_pass(struct two_way_pass *pass, int exit_code) {
     if (!pass->sync->status) {
         return;
     }
     struct sync_status *status = lock(pass->sync);
-    drop_running(status, pass);
+    count_pass(status, pass, false, (struct progress_amount){0});
     status->news.id = pass->sync->identity;
     const bool is_mistyped = exit_code == CLI_USAGE && !pass->sync->params.watches;
     if (status->has_stopped || is_mistyped || interrupt_came(pass->hooks.interrupt_fd)) {

@@ -10,9 +10,9 @@ struct sys_waker;
 /* status.c. The callers with a pass hold the mutex of the sync. */
 void status_open(struct two_way *sync);
 void status_close(struct two_way *sync);
-void status_note_progress(const struct two_way_pass *pass); /* before each batch */
-void status_note_problems(struct two_way_pass *pass);       /* before their causes are printed and cleared */
-void status_end_pass(const struct two_way_pass *pass, int exit_code);
+void status_note_progress(struct two_way_pass *pass); /* before each batch */
+void status_note_problems(struct two_way_pass *pass); /* before their causes are printed and cleared */
+void status_end_pass(struct two_way_pass *pass, int exit_code);
 
 static inline const char *status_describe_hold(bool is_local) {
     return is_local ? "it is missing in the folder" : "it is missing here, or has moved to an ignored path";

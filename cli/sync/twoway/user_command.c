@@ -11,9 +11,13 @@
 #include "cli/term/interrupt.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "crypto/prefix.h"
 #include "node/system/process.h"
 
 #define CHECK_EVERY_MS 100
+#define TIMEOUT_MS 30000
+#define OWN_PREFIX "SHOAL_SYNC_"
+#define OWN_VARIABLES 3
 
 struct user_process {
     uv_process_t process;
@@ -30,26 +34,17 @@ static char *join_variable(const char *name, const char *value) {
     return text;
 }
 
-static bool has_name(const struct user_variable *variables, size_t count, const char *name) {
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(variables[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static char **new_environment(const struct user_variable *variables, size_t count) {
+static char **new_environment(const struct user_notice *notice) {
     uv_env_item_t *inherited;
     int inherited_count;
     CHECK(uv_os_environ(&inherited, &inherited_count) == 0);
-    char **all = calloc((size_t)inherited_count + count + 1, sizeof(*all)), **next = all;
+    char **all = calloc((size_t)inherited_count + OWN_VARIABLES + 1, sizeof(*all)), **next = all;
     CHECK(all);
-    for (size_t i = 0; i < count; i++) {
-        *next++ = join_variable(variables[i].name, variables[i].value);
-    }
+    *next++ = join_variable(OWN_PREFIX "DIRECTORY", notice->directory);
+    *next++ = join_variable(OWN_PREFIX "PROBLEMS", notice->problems);
+    *next++ = join_variable(OWN_PREFIX "MESSAGE", notice->message);
     for (int i = 0; i < inherited_count; i++) {
-        if (!has_name(variables, count, inherited[i].name)) {
+        if (!starts_with(inherited[i].name, OWN_PREFIX)) {
             *next++ = join_variable(inherited[i].name, inherited[i].value);
         }
     }
@@ -104,7 +99,7 @@ static int spawn(uv_loop_t *loop, struct user_process *p, const char *command, c
     return uv_spawn(loop, &p->process, &options);
 }
 
-static int run(struct user_process *p, const char *command, char **environment, uint64_t timeout_ms) {
+static int run(struct user_process *p, const char *command, char **environment) {
     uv_loop_t loop;
     int rc = uv_loop_init(&loop);
     if (rc != 0) {
@@ -112,7 +107,7 @@ static int run(struct user_process *p, const char *command, char **environment, 
     }
     CHECK(uv_timer_init(&loop, &p->timer) == 0);
     p->timer.data = p;
-    p->deadline_ms = uv_now(&loop) + timeout_ms;
+    p->deadline_ms = uv_now(&loop) + TIMEOUT_MS;
     rc = spawn(&loop, p, command, environment);
     if (rc == 0) {
         CHECK(uv_timer_start(&p->timer, check_due, CHECK_EVERY_MS, CHECK_EVERY_MS) == 0);
@@ -124,18 +119,17 @@ static int run(struct user_process *p, const char *command, char **environment, 
     return rc;
 }
 
-bool user_command_run(const char *option, const char *command, const struct user_variable *variables, size_t count,
-                      uint64_t timeout_ms, int interrupt_fd) {
+bool user_command_run(const char *command, const struct user_notice *notice, int interrupt_fd) {
     struct user_process p = {.interrupt_fd = interrupt_fd};
-    char **environment = new_environment(variables, count);
-    const int rc = run(&p, command, environment, timeout_ms);
+    char **environment = new_environment(notice);
+    const int rc = run(&p, command, environment);
     free_environment(environment);
     if (rc != 0) {
-        cli_warning("cannot start the command of %s: %s", option, uv_strerror(rc));
+        cli_warning("cannot start the command of --notify: %s", uv_strerror(rc));
     } else if (p.signal != 0) {
-        cli_warning("the command of %s was killed; it may run for %" PRIu64 " s", option, timeout_ms / 1000);
+        cli_warning("the command of --notify was killed; it may run for %d s", TIMEOUT_MS / 1000);
     } else if (p.exit_status != 0) {
-        cli_warning("the command of %s has exited with status %" PRId64, option, p.exit_status);
+        cli_warning("the command of --notify has exited with status %" PRId64, p.exit_status);
     }
     return rc == 0 && p.signal == 0 && p.exit_status == 0;
 }

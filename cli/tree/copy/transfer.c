@@ -27,7 +27,6 @@
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
-#define SHOWN_PATH_SIZE (2 * PATH_MAX)
 #define STAGE_TAG_SIZE 8  /* bytes of a digest */
 #define SCRATCH_WORKERS 8 /* an agent runs many tasks at once */
 /* A node pins the versions of further gets, and a hard disk seeks for each of those commits. A remote client needs more
@@ -104,7 +103,7 @@ const char *transfer_stage_name(const struct transfer *t, const struct tree_entr
 
 /* ---- messages ---------------------------------------------------------------------------------------------------- */
 
-static const char *join(const char *root, const char *path, char out[SHOWN_PATH_SIZE]) {
+const char *transfer_join(const char *root, const char *path, char out[SHOWN_PATH_SIZE]) {
     bool needs_slash = path[0] != '\0' && root[0] != '\0' && root[strlen(root) - 1] != '/';
     (void)snprintf(out, SHOWN_PATH_SIZE, "%s%s%s", root, needs_slash ? "/" : "", path);
     return out;
@@ -114,7 +113,7 @@ static const char *join(const char *root, const char *path, char out[SHOWN_PATH_
 int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause) {
     enum { END_SIZE = 400 };
     char shown[SHOWN_PATH_SIZE];
-    size_t size = strlen(join(root, path, shown));
+    size_t size = strlen(transfer_join(root, path, shown));
     progress_clear(&t->progress);
     if (size == 0) {
         cli_error("%s: the name of the directory is empty", t->options->command);
@@ -260,7 +259,7 @@ static const char *shown_name(const struct transfer *t, const struct plan_action
         return entry->name;
     }
     if (direction == PLAN_RESTORE) {
-        return join(t->to, entry->path, out);
+        return transfer_join(t->to, entry->path, out);
     }
     if (!remote_name(t->to, entry, out) || strchr(out, '/')[1] == '\0') {
         return NULL;
@@ -359,7 +358,7 @@ static void warn_of_newer(const struct transfer *t) {
         cli_warning(
             "replacing files that are newer than their source (%" PRIu64
             ", such as %s); that is expected if the source was restored, and otherwise --update keeps such files",
-            t->plan.replaced_newer, join(t->to, t->plan.first_newer->path, shown));
+            t->plan.replaced_newer, transfer_join(t->to, t->plan.first_newer->path, shown));
     }
 }
 

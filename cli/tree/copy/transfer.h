@@ -16,6 +16,7 @@
 #include "cli/tree/copy/tree.h"
 #include "cli/tree/copy/worker_pool.h"
 
+#define SHOWN_PATH_SIZE (2 * PATH_MAX)
 #define TRANSFER_STAGE_SIZE (TEMP_NAME_SIZE + 17)
 
 /* The source or the target during a run. */
@@ -92,6 +93,8 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
 bool transfer_may_delete(struct transfer *t);
 /* Counts an action that has succeeded, and prints it with --verbose. Thread-safe. */
 void transfer_done(struct transfer *t, const struct plan_action *action);
+/* Writes a path below `root` as the user knows it, and returns `out`. */
+const char *transfer_join(const char *root, const char *path, char out[SHOWN_PATH_SIZE]);
 /* Prints an error about a path below `root` and returns CLI_FAILED. Thread-safe. */
 int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause);
 const char *transfer_state_text(const struct tree_entry *entry); /* unless it is ENTRY_PRESENT */
