@@ -154,7 +154,10 @@ stops a ':1: it matches nothing'
 printf '%s\n' Private 'diary [2024]' >a/.shoalignore
 echo a >'a/diary [2024]'
 stops a ":2: it does not protect 'diary .2024.'"
-rm a/.shoalignore 'a/diary [2024]'
+mv 'a/diary [2024]' a/diary.txt
+printf '%s\n' Private diary.txt/ >a/.shoalignore
+stops a ":2: it does not protect 'diary.txt'"
+rm a/.shoalignore a/diary.txt
 cp clean a/.shoalignore.txt
 stops a 'a/.shoalignore.txt: .*rename it'
 mv a/.shoalignore.txt a/.stignore

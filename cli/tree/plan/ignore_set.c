@@ -67,6 +67,20 @@ static void add_listed_names(struct filter *loose, const struct filter_rule *rul
     free(names);
 }
 
+/* A final slash selects directories, as "build/" does on purpose. A name such as "diary.txt/" is that of a file. */
+static void add_file_reading(struct filter *loose, const struct filter_rule *rule) {
+    const char *dot = strrchr(rule->text, '.');
+    if (!rule->directories_only || strpbrk(rule->text, "*?") || !dot || dot == rule->text || dot[-1] == '/') {
+        return;
+    }
+    char *name = strndup(rule->text, strlen(rule->text) - 1);
+    CHECK(name);
+    if (strchr(sys_base_name(name), '.')) {
+        add_reading(loose, rule, name);
+    }
+    free(name);
+}
+
 /* Brackets choose the case on purpose, as in "[A-Z]*". A path may begin outside the tree, as in "/home/anna/ROOT/a". */
 static void add_loose_rule(struct filter *loose, const struct filter_rule *rule, const char *root_name) {
     const size_t size = strlen(root_name);
@@ -79,6 +93,7 @@ static void add_loose_rule(struct filter *loose, const struct filter_rule *rule,
     }
     if (rule->kind == FILTER_EXCLUDE) {
         add_listed_names(loose, rule);
+        add_file_reading(loose, rule);
     }
     add_reading(loose, rule, rule->text);
     for (const char *at = rule->text, *slash; size > 0 && (slash = strchr(at, '/')) != NULL; at = slash + 1) {
