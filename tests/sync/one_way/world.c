@@ -591,7 +591,7 @@ static void run_during_a_save(void) {
     folder_side.list(&copies);
     const struct model_file *file = files.count > 0 ? &files.files[model_draw(files.count)] : NULL;
     const struct model_file *copy = file ? listing_find(&copies, file->path) : NULL;
-    if (!copy || copy->content == 0) {
+    if (!copy || copy->content == 0 || (w.setup.excludes && strstr(file->path, ".o"))) {
         return;
     }
     model_log("a program begins to save %s", file->path);
