@@ -388,7 +388,7 @@ static void prepare_round(void) {
     for (uint64_t i = model_draw(7); i > 0; i--) {
         act(one_in(6) ? w.setup.target : w.setup.source);
     }
-    if (stores && !w.setup.disk.is_exfat && !w.setup.is_mirror && one_in(4)) {
+    if (!w.setup.disk.is_exfat && !(stores && w.setup.is_mirror) && one_in(4)) {
         take_snapshot();
     }
     if (folder_has_loss() && one_in(4)) {
@@ -591,7 +591,7 @@ static void run_during_a_save(void) {
     folder_side.list(&copies);
     const struct model_file *file = files.count > 0 ? &files.files[model_draw(files.count)] : NULL;
     const struct model_file *copy = file ? listing_find(&copies, file->path) : NULL;
-    if (!copy || copy->content == 0) {
+    if (!copy || copy->content == 0 || (w.setup.excludes && strstr(file->path, ".o"))) {
         return;
     }
     model_log("a program begins to save %s", file->path);
