@@ -353,6 +353,17 @@ TEST(a_base_of_format_1_keeps_the_keys_of_its_folder) {
     base_release(&sync.base);
 }
 
+TEST(a_base_of_format_1_keeps_the_places_of_ignored_paths) {
+    const uint64_t inode = 0x98829d, key = base_path_key("house/Private");
+    struct sync_base base;
+    assert_true(base_file_read(AT_FDCWD, SOURCE_TOP "/tests/compat/sync-base-1-places/base", &base));
+    assert_string_equal(base_text(&base, BASE_DIRECTORY_PATH, inode), "house");
+    assert_string_equal(base_text(&base, BASE_IGNORED_PATH, key), "house/Private");
+    assert_true(base_has(&base, BASE_RULE_NOTICE, 0) && base_has(&base, BASE_RULE_NOTICE, key));
+    assert_true(base_has(&base, BASE_ALL_PRESENT, 0));
+    base_release(&base);
+}
+
 TEST(a_base_of_format_1_keeps_its_rows) {
     const struct row_path file = {"file", false}, held = {"lost/1", false}, refused = {"refused", false};
     struct sync_base base;
