@@ -282,6 +282,30 @@ for mode in single watched; do
     comes_to "a file that is taken out is shared" is_stored Other/public
     ends
 
+    starts returns
+    mkdir -p b/Docs/Own
+    echo /Docs/Own >b/.shoal-sync/ignore
+    settles
+    echo b >b/Docs/Own/diary
+    for number in $(seq 12); do echo "$number" >"b/Docs/$number"; done
+    settles
+    mv b/Docs away
+    comes_to "a hold" has_status b '.problems.hold == 12'
+    must sync --two-way --restore-held b "$folder"
+    must sync --two-way b "$folder"
+    mv away b/Papers
+    comes_to "a restored directory returns under another name" grep -qsx /Papers/Own b/.shoal-sync/ignore
+    settles
+    mv b/Papers/Own away
+    must sync --two-way b "$folder"
+    mkdir b/Own
+    echo b >b/Own/public
+    comes_to "another directory of that name is shared" is_stored Own/public
+    mkdir b/Later
+    mv away b/Later/Own
+    comes_to "the ignored directory itself returns" grep -qsx /Later/Own b/.shoal-sync/ignore
+    ends
+
     starts saving
     exec 7>b/.shoalignore
     if [ "$mode" = watched ]; then

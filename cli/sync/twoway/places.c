@@ -1,5 +1,6 @@
 /* Follows the moves that cross the border of the ignored paths. The base has the last path of each local directory
- * under its inode, and the ignored local paths without their content. */
+ * under its inode, and the ignored local paths without their content. If a move could uncover one of those, it is
+ * also there under its name and inode, and that row outlasts the path. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +10,9 @@
 #include "node/base/time_units.h"
 
 #define MARKED_PATHS_MAX 65536
-#define TICK_MS 20 /* by which a ctime may lag behind the clock */
+#define VANISHED_MAX 16384 /* rows of BASE_IGNORED_INODE, beyond those of existing paths */
+#define ELSEWHERE "\x01/"  /* a directory that no rule names */
+#define TICK_MS 20         /* by which a ctime may lag behind the clock */
 
 /* ---- the rows ---------------------------------------------------------------------------------------------------- */
 
@@ -21,6 +24,32 @@ static void put_path(struct sync_base *base, enum base_kind kind, uint64_t key, 
 static bool matters(const struct two_way *sync, const char *path) {
     const bool is_own = strstr(path, TWO_WAY_HOME) || strstr(path, PARTIAL_START);
     return !is_own && !clutter_is_path(path) && !ignore_set_is_junk(&sync->ignore.rules, path);
+}
+
+/* A rule covers the path itself. A user who takes a file out of an ignored directory means to share it. */
+static bool has_rule(struct two_way *sync, const char *path, bool is_directory) {
+    char parent[2 * PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    (void)snprintf(parent, sizeof(parent), "%.*s", slash ? (int)(slash - path) : 0, path);
+    return filter_descends(&sync->ignore.rules.head, parent) &&
+           filter_judge(&sync->ignore.rules.head, path, is_directory) != FILTER_TAKEN;
+}
+
+static uint64_t key_of_name(const char *path, bool is_directory) {
+    return rows_key((struct row_path){sys_base_name(path), is_directory});
+}
+
+static uint64_t key_of_inode(const struct tree_entry *entry) {
+    return key_of_name(entry->path, entry->is_directory) ^ entry->inode;
+}
+
+static void note_ignored(struct two_way *sync, const struct tree_entry *entry) {
+    char elsewhere[sizeof(ELSEWHERE) + PATH_MAX];
+    (void)snprintf(elsewhere, sizeof(elsewhere), ELSEWHERE "%s", sys_base_name(entry->path));
+    put_path(&sync->base, BASE_IGNORED_PATH, base_path_key(entry->path), entry->path);
+    if (!has_rule(sync, elsewhere, entry->is_directory)) {
+        put_path(&sync->base, BASE_IGNORED_INODE, key_of_inode(entry), entry->path);
+    }
 }
 
 /* The background may be using the base. Beyond the limit, the root stands for all further paths. */
@@ -36,7 +65,7 @@ void places_note_listing(struct two_way_pass *pass) {
     EACH_ITEM(item, pass) {
         const struct tree_entry *local = item->entry[SIDE_LOCAL];
         if (local && item->is_ignored && matters(pass->sync, local->path)) {
-            put_path(&pass->sync->base, BASE_IGNORED_PATH, base_path_key(local->path), local->path);
+            note_ignored(pass->sync, local);
         }
         if (local && local->is_directory && local->state == ENTRY_PRESENT &&
             !scope_is_partial(&pass->scope, local->path)) {
@@ -49,6 +78,9 @@ void places_settle(struct two_way_pass *pass) {
     struct sync_base *base = &pass->sync->base;
     base_sweep(base, BASE_IGNORED_PATH);
     base_sweep(base, BASE_DIRECTORY_PATH);
+    if (base_count(base, BASE_IGNORED_INODE) > base_count(base, BASE_IGNORED_PATH) + VANISHED_MAX) {
+        base_sweep(base, BASE_IGNORED_INODE);
+    }
     if (base_count(base, BASE_IGNORED_PATH) > 0) {
         base_put(base, BASE_ALL_PRESENT, 0, &pass->began_ms, sizeof(pass->began_ms));
     }
@@ -62,15 +94,6 @@ static void collect_path(void *paths, uint64_t key, const uint8_t *value, size_t
 }
 
 /* ---- out of the ignored paths ------------------------------------------------------------------------------------ */
-
-/* A rule covers the path itself. A user who takes a file out of an ignored directory means to share it. */
-static bool has_rule(struct two_way *sync, const char *path, bool is_directory) {
-    char parent[2 * PATH_MAX];
-    const char *slash = strrchr(path, '/');
-    (void)snprintf(parent, sizeof(parent), "%.*s", slash ? (int)(slash - path) : 0, path);
-    return filter_descends(&sync->ignore.rules.head, parent) &&
-           filter_judge(&sync->ignore.rules.head, path, is_directory) != FILTER_TAKEN;
-}
 
 static bool had_rule_before_rename(struct two_way *sync, const struct tree_entry *entry) {
     char path[2 * PATH_MAX];
@@ -87,13 +110,18 @@ static bool had_rule_before_rename(struct two_way *sync, const struct tree_entry
     return false;
 }
 
-static uint64_t key_of_name(const char *path, bool is_directory) {
-    return rows_key((struct row_path){sys_base_name(path), is_directory});
-}
-
 static bool has_no_row(const struct two_way *sync, const struct tree_entry *entry) {
     return !base_has(&sync->base, BASE_AGREED, rows_key((struct row_path){entry->path, entry->is_directory})) &&
            !base_has(&sync->base, BASE_IGNORED_PATH, base_path_key(entry->path));
+}
+
+/* It may have been outside the directory for any number of passes. */
+static bool has_returned(struct two_way *sync, const struct tree_entry *entry) {
+    if (base_count(&sync->base, BASE_IGNORED_INODE) == 0) {
+        return false;
+    }
+    const char *old = base_text(&sync->base, BASE_IGNORED_INODE, key_of_inode(entry));
+    return old && has_no_row(sync, entry) && has_rule(sync, old, entry->is_directory);
 }
 
 /* Finds the names that have left an ignored path, and that a new entry has. */
@@ -140,7 +168,7 @@ void places_find_uncovered(struct two_way_pass *pass) {
             key_set_has(&moved_names, key_of_name(entry->path, entry->is_directory)) && has_no_row(sync, entry);
         if (entry->parent->hints.is_kept) {
             entry->hints.is_kept = true;
-        } else if (has_moved || had_rule_before_rename(sync, entry)) {
+        } else if (has_moved || has_returned(sync, entry) || had_rule_before_rename(sync, entry)) {
             entry->hints.is_kept = plan_selects(&pass->up_options.filter, entry) && private_has_content(sync, entry);
         }
     }

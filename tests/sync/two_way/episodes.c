@@ -425,6 +425,28 @@ static void parent_is_renamed(void) {
     expect_files(FOLDER, "moved/g/", 0, "a renamed parent uncovers a file");
 }
 
+/* No pass lists the sync's home, so it stands for a place outside the directory. */
+static void parent_leaves_and_returns(void) {
+    begin("the parent of an ignored directory leaves, and returns under another name", NO_WRITER);
+    share_bulk();
+    save_rule(BEN, IGNORE_OWN_PATH, RULE_G);
+    save_files(BEN, "d", model_draw(3));
+    save(BEN, "d/g/b");
+    run_all();
+    user_of(BEN)->rename("d", TWO_WAY_HOME "/away");
+    oracle_user_changed(BEN, &e.files);
+    run_all();
+    if (one_in(2)) {
+        save(ANNA, "d/restored");
+        run_all();
+    }
+    user_of(BEN)->rename(TWO_WAY_HOME "/away", "moved");
+    (void)run_at_risk(BEN, false);
+    run_all();
+    expect_files(BEN, "moved/g/", 1, "a private file is lost");
+    expect_files(FOLDER, "moved/g/", 0, "a parent that returns uncovers a file");
+}
+
 static void files_move_out_of_sight(void) {
     begin("a user files shared files below an ignored directory", NO_WRITER);
     share_bulk();
@@ -640,7 +662,7 @@ void episodes_run_one(void) {
         junk_meets_a_deletion,  clutter_differs,           renames_are_local,       rename_misses_an_edit,
         edit_precedes_a_rename, earlier_deletion_follows,  confirmations_meet_runs, rules_conflict,
         foreign_rules_uncover,  winning_rules_vanish,      mistake_stays_here,      mistake_precedes_a_first_run,
-        parent_is_renamed,      files_move_out_of_sight};
+        parent_is_renamed,      parent_leaves_and_returns, files_move_out_of_sight};
     static void (*const faults[])(void) = {confirmation_meets_a_full_folder, ctimes_change_after_a_stop,
                                            run_meets_a_save, directory_keeps_failing};
     episodes[model_draw(COUNT_OF(episodes))]();
