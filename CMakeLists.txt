@@ -157,7 +157,7 @@ shoal_library(shoal_jobs cli/jobs/scheduler shoal_client)
 shoal_library(shoal_mount cli/lib/mount shoal_client)
 # The rules for local trees that the commands and libshoal share.
 set(tree_rule_sources plan/filter.c plan/ignore_set.c list/filter_file.c list/ignore_lines.c list/ignore_text.c
-    disk/node_guard.c disk/safe_path.c disk/secret_file.c)
+    disk/live_files.c disk/node_guard.c disk/safe_path.c disk/secret_file.c)
 list(TRANSFORM tree_rule_sources PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/cli/tree/)
 add_library(shoal_tree_rules STATIC ${tree_rule_sources})
 target_link_libraries(shoal_tree_rules PUBLIC shoal_text PRIVATE shoal_options)

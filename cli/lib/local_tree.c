@@ -114,7 +114,7 @@ static int read_rules(struct shoal_tree *tree, const struct local_path *director
     (void)snprintf(path, sizeof(path), "%s%s%s", directory->relative, directory->relative[0] ? "/" : "", name);
     const int error = ignore_text_read(&tree->rules, path, fd, name, &file);
     if (error != 0 && (error != EACCES || ignore_is_rules_path(name))) {
-        return lib_set_error(ERR_INVALID, "%s/%s: %s", directory->whole, name, strerror(error));
+        return lib_set_error(ERR_INVALID, "%s/%s: %s", directory->whole, name, ignore_text_strerror(error));
     }
     return file && file->mistake ? lib_set_error(ERR_INVALID, "%s/%s%s", directory->whole, name, file->mistake) : 0;
 }

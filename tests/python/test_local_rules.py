@@ -185,6 +185,16 @@ class Omissions(Local):
         self.assertRaisesRegex(shoal.InvalidError, "symbolic link", self.client.upload_tree, self.top / "in", self.name)
         self.assertFalse(self.client.exists(f"{self.name}/"))
 
+    def test_rules_that_a_program_is_writing_stop_an_upload(self) -> None:
+        write(self.top / "sub/Private/diary")
+        upload = self.client.upload_tree
+        for path in ".shoalignore", "sub/.shoalignore", ".shoal-sync/ignore":
+            rules = write(self.top / path, "Private/")
+            with rules.open("w"):
+                self.assertRaisesRegex(shoal.InvalidError, f"{path}: a program is writing", upload, self.top, self.name)
+            rules.unlink()
+        self.assertFalse(self.client.exists(f"{self.name}/"))
+
     def test_rules_that_miss_their_path_stop_an_upload(self) -> None:
         write(self.top / "Private/diary")
         rules = write(self.top / ".shoalignore", "private/")

@@ -20,29 +20,21 @@ static bool is_in_use(const struct two_way_pass *pass, const struct ignore_file 
 
 /* ---- local files ------------------------------------------------------------------------------------------------- */
 
-/* Without access to its directory, the last reading stays. A half-written file may lack any line. Returns the cause of
- * a failure, or NULL. */
-static const char *try_reread(struct two_way *sync, const char *path) {
-    struct ignore_set *rules = &sync->ignore.rules;
-    const struct ignore_file *known = ignore_set_find(rules, path, IGNORE_LOCAL);
-    const int error = ignore_text_reread(rules, sync->root, path);
-    if (ignore_set_find(rules, path, IGNORE_LOCAL) != known && live_find_writer(sync->root, path) == WRITER_PRESENT) {
-        ignore_set_forget(rules, path, IGNORE_LOCAL);
-        return "a program is writing it; retry";
-    }
-    return error == 0 || error == EACCES ? NULL : strerror(error);
-}
-
+/* Without access to its directory, the last reading stays. */
 static int reread(struct two_way_pass *pass, const char *path) {
-    const char *cause = try_reread(pass->sync, path);
-    return cause ? transfer_error(&pass->up, pass->up.from, path, cause) : CLI_DONE;
+    const int error = ignore_text_reread(&pass->sync->ignore.rules, pass->sync->root, path);
+    if (error != 0 && error != EACCES) {
+        return transfer_error(&pass->up, pass->up.from, path, ignore_text_strerror(error));
+    }
+    return CLI_DONE;
 }
 
-static void reread_row(void *sync, uint64_t key, struct row_path path, const struct agreed_row *row) {
+static void reread_row(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
+    struct two_way *sync = ctx;
     (void)key;
     (void)row;
     if (ignore_is_rules_path(path.path)) {
-        (void)try_reread(sync, path.path);
+        (void)ignore_text_reread(&sync->ignore.rules, sync->root, path.path);
     }
 }
 
@@ -54,7 +46,7 @@ static int read_local(struct two_way_pass *pass) {
     TRY(reread(pass, IGNORE_SHARED_PATH));
     EACH_IGNORE_FILE(file, &pass->sync->ignore.rules) {
         if (file->directory[0] != '\0' && local->count > 0 && scope_includes(&pass->scope, file->path)) {
-            (void)try_reread(pass->sync, file->path);
+            (void)ignore_text_reread(&pass->sync->ignore.rules, pass->sync->root, file->path);
         }
     }
     int exit_code = CLI_DONE;

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/tree/disk/live_files.h"
 #include "cli/tree/list/ignore_text.h"
 #include "cli/tree/list/remote_index.h"
 #include "cli/tree/list/scan.h"
@@ -90,13 +89,6 @@ static int check_count(const struct rules_place *place) {
 
 /* ---- local files ------------------------------------------------------------------------------------------------- */
 
-static int check_local(const struct rules_place *place, int directory, const struct ignore_file *file) {
-    if (file->is_read && live_find_writer(directory, place->name) == WRITER_PRESENT) {
-        return refuse(place, ": ", "a program is writing it");
-    }
-    return file->mistake ? refuse(place, "", file->mistake) : check_count(place);
-}
-
 /* Returns an errno if it cannot read the file. If that changes during a run, all of its versions apply. */
 static int find_local(const struct rules_place *place, int directory) {
     struct transfer *t = place->side->transfer;
@@ -104,8 +96,13 @@ static int find_local(const struct rules_place *place, int directory) {
     char *path = path_of(place);
     const int error = ignore_text_read(&t->ignore.rules, path, directory, place->name, &file);
     free(path);
-    if (file && t->ignore.exit_code == CLI_DONE) {
-        t->ignore.exit_code = check_local(place, directory, file);
+    if (t->ignore.exit_code != CLI_DONE) {
+        return error;
+    }
+    if (error == EBUSY) {
+        t->ignore.exit_code = refuse(place, ": ", ignore_text_strerror(error));
+    } else if (file) {
+        t->ignore.exit_code = file->mistake ? refuse(place, "", file->mistake) : check_count(place);
     }
     return error;
 }
@@ -129,7 +126,7 @@ static int read_local_again(const struct rules_place *place) {
     const int fd = safe_open(place->side->root, place->directory->path, O_PATH | O_DIRECTORY);
     const int error = fd < 0 ? errno : find_local(place, fd);
     sys_close(fd);
-    if (error != 0 && error != ENOENT && error != ENOTDIR) {
+    if (error != 0 && error != ENOENT && error != ENOTDIR && place->side->transfer->ignore.exit_code == CLI_DONE) {
         return refuse(place, ": ", strerror(error));
     }
     return place->side->transfer->ignore.exit_code;

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/tree/disk/live_files.h"
 #include "cli/tree/disk/safe_path.h"
 #include "cli/tree/list/ignore_lines.h"
 #include "cli/tree/plan/own_names.h"
@@ -173,12 +174,27 @@ static int examine(int directory, const char *name, struct buf *bytes, struct ig
     return error;
 }
 
+/* A half-written file may lack any line. The search for a writer can be slow, so a version gets only one. */
+static bool is_half_written(const struct ignore_file *known, const struct buf *bytes, int directory, const char *name) {
+    const bool is_known = known && known->is_read && known->size == bytes->size &&
+                          (bytes->size == 0 || memcmp(known->bytes.bytes, bytes->bytes, bytes->size) == 0);
+    return !is_known && live_find_writer(directory, name) == WRITER_PRESENT;
+}
+
+const char *ignore_text_strerror(int error) {
+    return error == EBUSY ? "a program is writing it" : strerror(error);
+}
+
 int ignore_text_read(struct ignore_set *set, const char *path, int directory, const char *name,
                      struct ignore_file **ret_file) {
     struct ignore_content content = {0};
     struct buf bytes;
     buf_init(&bytes, IGNORE_TEXT_MAX);
-    const int error = examine(directory, name, &bytes, &content);
+    int error = examine(directory, name, &bytes, &content);
+    if (error == 0 && !content.cause &&
+        is_half_written(ignore_set_find(set, path, IGNORE_LOCAL), &bytes, directory, name)) {
+        error = EBUSY;
+    }
     *ret_file = error == 0 ? ignore_text_add(set, path, content, IGNORE_LOCAL) : NULL;
     buf_release(&bytes);
     return is_absence(error) ? 0 : error;

@@ -19,9 +19,11 @@ void ignore_text_name_root(struct ignore_set *set, const char *directory);
 /* Gives a holder this version of the file with that path in the tree. Equal versions share the returned file. */
 struct ignore_file *ignore_text_add(struct ignore_set *set, const char *path, struct ignore_content content,
                                     enum ignore_holder holder);
-/* The same for the local file `name` in a directory. Returns 0 or an errno. *ret_file is NULL if there is none. */
+/* The same for the local file `name` in a directory. Returns 0 or an errno: EBUSY if a program is writing it.
+ * *ret_file is NULL if there is none. */
 int ignore_text_read(struct ignore_set *set, const char *path, int directory, const char *name,
                      struct ignore_file **ret_file);
+const char *ignore_text_strerror(int error); /* of that function and the next */
 /* Reads the file with this path below the root, in place of its earlier local versions. The caller sweeps the set. */
 int ignore_text_reread(struct ignore_set *set, int root, const char *path);
 /* Appends a file of at most `out->size_max` bytes. Returns 0 or an errno. */
