@@ -66,6 +66,20 @@ rm a/film
 send
 is_told "until it is deleted" ''
 
+seq 1000 >$b/log
+wait_for 60 "a log is stored" shoal 1 stat "${folder}log"
+exec 7>$b/log
+echo short >&7
+is_told "an open file that has shrunk" failure
+wait_for 60 "its machine is not ok" has_machines 'any(.directory == "b" and .state == "1 file fails")'
+echo other >$b/other
+wait_for 60 "other files travel" shoal 1 stat "${folder}other"
+shows "and it still waits" $b '.problems.failure == 1 and .examples[0].path == "log"'
+exec 7>&-
+is_told "until it is closed" ''
+holds "it is then stored" [ "$(shoal 1 cat "${folder}log")" = short ]
+wait_for 60 "its machine is ok again" has_machines 'any(.directory == "b" and .state == "ok")'
+
 put 1 a/note "$folder$(printf '%0300d' 0)"
 is_told "a file that keeps failing" failure
 cat /dev/zero >small/filler 2>/dev/null
@@ -73,7 +87,7 @@ must rm "$folder$(printf '%0300d' 0)"
 is_told "until it is removed" ''
 shows "a full disk has a status too" $b '.needs_attention | not'
 rm small/filler
-expect 0 "each change was reported once" [ "$(wc -l <"$told")" -eq 8 ]
+expect 0 "each change was reported once" [ "$(wc -l <"$told")" -eq 10 ]
 
 stop b
 

@@ -169,6 +169,11 @@ static bool judge(const struct two_way_pass *pass, const struct merge_item *item
         *ret_detail = report_cause(pass, item);
         return true;
     }
+    if (item->state == ITEM_DEFERRED && item->entry[SIDE_LOCAL] && item->entry[SIDE_LOCAL]->hints.awaits_close) {
+        *ret_kind = SYNC_FAILURE;
+        *ret_detail = "it has shrunk, and may be half saved, so its copy stays; close the program that writes it";
+        return true;
+    }
     if (is_open && item->step == STEP_HOLD) {
         *ret_kind = item->has_content ? NO_PROBLEM : SYNC_HOLD;
         *ret_detail = status_describe_hold(item->entry[SIDE_LOCAL] != NULL);

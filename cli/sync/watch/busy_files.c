@@ -15,7 +15,7 @@ static bool seems_complete(struct mirror *mirror, const struct tree_entry *entry
     return idle_ms >= (int64_t)PACING_IDLE_MS || closed_files_has(&mirror->closed, entry->inode, sample);
 }
 
-static enum pacing_verdict judge(struct mirror *mirror, int root, const struct tree_entry *entry,
+static enum pacing_verdict judge(struct mirror *mirror, int root, struct tree_entry *entry,
                                  struct paced_change *change) {
     const uint64_t now_ms = sys_boot_ms();
     change->since_ms = now_ms - dirty_lag_ms(mirror_lock(mirror), now_ms);
@@ -24,6 +24,8 @@ static enum pacing_verdict judge(struct mirror *mirror, int root, const struct t
         change->seems_complete = change->writer == WRITER_UNKNOWN && seems_complete(mirror, entry);
     }
     const enum pacing_verdict verdict = pacing_judge(&mirror->pacing, change, now_ms);
+    entry->hints.is_deferred = verdict != PACING_COPY;
+    entry->hints.awaits_close = entry->hints.is_deferred && pacing_awaits_close(&mirror->pacing, change->path);
     mirror_unlock(mirror);
     return verdict;
 }
@@ -39,7 +41,6 @@ void busy_files_defer(struct mirror *mirror, const struct transfer *t, struct tr
     struct paced_change change = {
         .path = entry->path, .size = entry->size, .copy = {copy->size, (int64_t)copy->metadata.mtime_ns}};
     const enum pacing_verdict verdict = judge(mirror, t->source_side.root, entry, &change);
-    entry->hints.is_deferred = verdict != PACING_COPY;
     if (verdict != PACING_BEGIN_WAIT_FOR_CLOSE) {
         return;
     }

@@ -200,6 +200,11 @@ enum pacing_verdict pacing_judge(struct pacing *p, const struct paced_change *ch
     return wait_until(file, due_ms, change->since_ms, now_ms);
 }
 
+bool pacing_awaits_close(const struct pacing *p, const char *path) {
+    const struct paced_file *file = find(p, path);
+    return file && file->close_by_ms != NEVER;
+}
+
 void pacing_copied(struct pacing *p, const char *path, uint64_t size, uint64_t now_ms) {
     const bool is_cheap = size / CLOSED_BYTES_PER_MS < CLOSED_DELAY_MS;
     if (is_cheap && !find(p, path)) {

@@ -46,6 +46,7 @@ enum pacing_verdict { PACING_COPY, PACING_WAIT, PACING_BEGIN_WAIT_FOR_CLOSE };
 
 bool pacing_has_shrunk(const struct pacing *p, const struct paced_change *change);
 enum pacing_verdict pacing_judge(struct pacing *p, const struct paced_change *change, uint64_t now_ms);
+bool pacing_awaits_close(const struct pacing *p, const char *path); /* after a verdict to wait */
 void pacing_copied(struct pacing *p, const char *path, uint64_t size, uint64_t now_ms);
 
 /* Between passes: marks the files whose wait is over. */

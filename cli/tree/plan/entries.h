@@ -92,6 +92,7 @@ struct tree_entry {
         bool is_marked;       /* a pass has named it, or its spelling changes: an equal size and time prove nothing */
         bool is_new;          /* an earlier pass has just created its copy, so a file may have moved here */
         bool is_deferred;     /* this run keeps its copy, as while it is being written */
+        bool awaits_close;    /* a watcher has deferred it until then, which may take hours */
         bool is_needless;     /* the rest of a two-way pass does not use it */
         bool is_unchanged;    /* a stored file that also stands for its local copy, which a two-way pass has omitted */
         bool has_lost_mode;   /* neither side knows its mode, so only its owner gets access */
