@@ -179,11 +179,17 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
     }
 }
 
+/* The caller drops its pages for this report. A second drop for the same change could overtake the kernel's next
+ * request for the attributes, and the kernel would then keep the old size. */
 static void report_change(struct mount_call *call, struct mount_file *file) {
-    if (file) {
-        call->result.is_changed = file->paged != file->inode.content;
-        file->paged = file->inode.content;
-        file->shown_size = call->result.stat.size;
+    if (!file) {
+        return;
+    }
+    call->result.is_changed = file->paged != file->inode.content;
+    file->paged = file->inode.content;
+    file->shown_size = call->result.stat.size;
+    if (call->result.is_changed) {
+        file->pages.content = file->inode.content;
     }
 }
 
