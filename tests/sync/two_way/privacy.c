@@ -60,6 +60,16 @@ static bool is_covered(const struct model_listing *disk, const struct model_file
     return false;
 }
 
+/* A restored directory can have one content under several names. A user who uncovers one of them shares it. */
+static bool are_copies_covered(const struct model_listing *disk, const struct model_file *file) {
+    for (const struct model_file *f = disk->files; f < disk->files + disk->count; f++) {
+        if (f->content == file->content && is_of_user(f) && !is_covered(disk, f)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool is_watched(const struct model_file *file) {
     return is_of_user(file) && !is_shared_rules(file) && file->content > 0 && file->content < ORACLE_CONTENTS_MAX;
 }
@@ -77,7 +87,7 @@ void privacy_run_begins(size_t machine) {
     static struct model_listing disk;
     world_list(machine, &disk);
     for (const struct model_file *f = disk.files; f < disk.files + disk.count; f++) {
-        if (is_watched(f) && is_covered(&disk, f)) {
+        if (is_watched(f) && are_copies_covered(&disk, f)) {
             is_private[machine][f->content] = true;
         }
     }
@@ -96,7 +106,7 @@ void privacy_side_changed(size_t side, const struct model_listing *before) {
         if (side == FOLDER && f->content < ORACLE_CONTENTS_MAX) {
             was_stored[f->content] = true;
         } else if (side != FOLDER && !old && is_of_user(f) && f->content < ORACLE_CONTENTS_MAX) {
-            is_private[side][f->content] = is_watched(f) && is_covered(&after, f);
+            is_private[side][f->content] = is_watched(f) && are_copies_covered(&after, f);
         } else if (is_watched(f) && (has_lost_own_rules || is_covered(before, old))) {
             is_private[side][f->content] &= is_covered(&after, f);
         }
