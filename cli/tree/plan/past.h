@@ -41,7 +41,7 @@ struct tree_past {
  */
 void stamps_mark(const struct plan_input *in);
 void stamps_record(const struct plan_input *in);
-void stamps_note_dropped(struct sync_base *base); /* Single runs then compare each file without a stamp by content. */
+void stamps_note_dropped(struct sync_base *base);        /* Runs then compare each file without a stamp by content. */
 bool stamps_show_rotation(const struct sync_base *base); /* A target with files has returned after that. */
 /* Whether most files of a local source were recreated unchanged while its mirror was down, as a restore does. */
 bool stamps_show_restore(const struct plan_input *in, const struct tree_plan *plan);

@@ -43,7 +43,8 @@ static bool matches(const struct tree_past *past, struct file_stamp stamp, const
 static enum entry_history history_without_row(const struct plan_input *in, const struct tree_entry *entry) {
     const struct tree_past *past = in->past;
     uint64_t compared_ms = 0;
-    if (!past->is_mirror && base_has(&past->base, BASE_COMPARED, STAMPS_DROPPED)) {
+    const bool has_mirror_stamps = past->is_mirror && base_has(&past->base, BASE_COMPARED, true);
+    if (!has_mirror_stamps && base_has(&past->base, BASE_COMPARED, STAMPS_DROPPED)) {
         return HISTORY_OTHER_COPY; /* Either side may have been edited, and --update then keeps the copy. */
     }
     if (!base_has(&past->base, BASE_COMPARED, past->is_mirror) || !(past->is_mirror || plan_keeps_names(in->options))) {

@@ -656,6 +656,11 @@ int main(int argc, char **argv) {
     for (uint64_t seed = first; seed < first + count; seed++) {
         run_seed(seed);
     }
+    /* A spoiled rule during a hold, and a new mirror after the base has been displaced. */
+    static const uint64_t rare_seeds[] = {700537, 701229, 709168};
+    for (size_t i = 0; argc == 1 && i < COUNT_OF(rare_seeds); i++) {
+        run_seed(rare_seeds[i]);
+    }
     (void)dprintf(report_fd,
                   "%" PRIu64 " seeds: %" PRIu64 " runs, %" PRIu64 " deletions, %" PRIu64 " moves, %" PRIu64
                   " held files, %" PRIu64 " last copies, %" PRIu64 " hidden edits, %" PRIu64 " convergences\n",
