@@ -112,44 +112,34 @@ bool directory_needs_trash(const struct transfer *t, const struct tree_entry *sc
 
 /* With --update and --no-clobber, a file that was created or edited since the scan must stay too. So must one that
  * a new name leads to by a rule that volume.h lacks, such as the short names of FAT. */
-static bool was_edited(const struct tree_restoring *tree, const struct tree_entry *entry, int parent,
-                       const char *base) {
-    struct stat st;
-    const struct plan_options *plan = &tree->transfer->options->plan;
+static bool keeps_edits(const struct plan_options *plan, const struct tree_entry *entry) {
     const bool may_be_alias = !entry->counterpart && (entry->volume.limits & VOLUME_MERGES_NAMES);
-    const bool keeps_files = plan->keeps_newer || plan->no_clobber || may_be_alias;
-    if (!keeps_files) {
-        return false;
-    }
-    if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
-        return errno != ENOENT;
-    }
-    return !entry->counterpart || directory_was_written(entry->counterpart, &st);
+    return plan->keeps_newer || plan->no_clobber || may_be_alias;
 }
 
-static int check_not_edited(struct file_restoring *f) {
-    if (was_edited(f->tree, f->entry, f->parent, f->base)) {
-        return fail(f, "changed during the run: not replaced");
-    }
-    return CLI_DONE;
-}
-
-/* The file may have appeared or changed since the scan. */
-static int save_old(struct tree_restoring *tree, const struct tree_entry *scanned, struct trash_item *item) {
+/* The file may have appeared or changed since the scan. One look decides all, so that no edit falls between two. */
+static int save_old(struct tree_restoring *tree, const struct tree_entry *entry, struct trash_item *item) {
     struct transfer *t = tree->transfer;
-    if (t->options->no_trash) {
+    const struct tree_entry *scanned = entry->counterpart;
+    const bool keeps = keeps_edits(&t->options->plan, entry);
+    if (t->options->no_trash && !keeps) {
         return CLI_DONE;
     }
     if (fstatat(item->parent, item->name, &item->st, AT_SYMLINK_NOFOLLOW) != 0) {
         return errno == ENOENT ? CLI_DONE : transfer_error(t, t->to, item->path, strerror(errno));
     }
-    return directory_needs_trash(t, scanned, &item->st) ? tree_trash_keep(&tree->trash, item) : CLI_DONE;
+    if (keeps && (!scanned || directory_was_written(scanned, &item->st))) {
+        return transfer_error(t, t->to, item->path, "changed during the run: not replaced");
+    }
+    if (t->options->no_trash || !directory_needs_trash(t, scanned, &item->st)) {
+        return CLI_DONE;
+    }
+    return tree_trash_keep(&tree->trash, item);
 }
 
 static int prepare_replacement(struct file_restoring *f) {
-    TRY(check_not_edited(f));
     f->old = (struct trash_item){.parent = f->parent, .name = f->base, .path = f->entry->path};
-    return save_old(f->tree, f->entry->counterpart, &f->old);
+    return save_old(f->tree, f->entry, &f->old);
 }
 
 /* With the time of its download, a file could seem newer to --update than its next version. */
@@ -345,17 +335,13 @@ static int make_hard_link(struct tree_restoring *tree, const struct tree_entry *
         error = errno;
         goto done;
     }
-    if (was_edited(tree, entry, parent, base)) {
-        error = ESTALE;
-        goto done;
-    }
     if (linkat(target_parent, target_base, parent, temp, 0) != 0) {
         error = errno;
         goto done;
     }
 
     struct trash_item old = {.parent = parent, .name = base, .path = entry->path};
-    if (save_old(tree, entry->counterpart, &old) != CLI_DONE) {
+    if (save_old(tree, entry, &old) != CLI_DONE) {
         error = NOT_REPLACED;
     } else if (renameat(parent, temp, parent, base) != 0) {
         error = errno;

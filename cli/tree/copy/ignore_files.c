@@ -297,7 +297,7 @@ static void count_skipped(struct ignored_count *c, int root, const struct tree_e
 }
 
 static bool is_ignored_file(struct filter *filter, const struct tree_entry *entry) {
-    if (entry->hints.is_kept && !ignore_is_rules_path(entry->path)) {
+    if ((entry->hints.is_kept || entry->hints.is_doubted) && !ignore_is_rules_path(entry->path)) {
         return true;
     }
     return filter_judge(filter, entry_stored_path(entry), false) == FILTER_EXCLUDED;

@@ -79,12 +79,13 @@ struct tree_entry {
         bool is_only_parent; /* a directory of a backup above the selected files */
     } listed;
 
-    /* Set for the planner, once both trees are listed. Only the first four hints concern the destination. */
+    /* Set for the planner, once both trees are listed. Only the first five hints concern the destination. */
     uint64_t content;                /* a part of the digest of a file that may have moved, or 0 */
     const struct tree_entry *origin; /* its stored copy from before a rename; see origins.h */
     struct {
         bool is_unlisted;     /* the rights of this client hide its name, so the source may have it */
         bool is_kept;         /* for the sake of the destination's ignore rules; see ignored.h */
+        bool is_doubted;      /* stored rules with a mistake may mean it */
         bool may_be_origin;   /* its record is needed */
         bool may_have_moved;  /* its `content` is needed */
         bool has_other_files; /* the filter takes a file below it, which the listing may not show */

@@ -162,14 +162,14 @@ static bool may_hide_files(const struct tree_entries *target) {
     return target->count == 1;
 }
 
-/* Returns whether a covered file is still missing. Stored rules that keep it may change again, and so end no hold. */
+/* Returns whether a covered file is still missing. */
 static bool keep_only_missing(const struct plan_input *in, const struct tree_plan *plan) {
     bool lacks_file = false;
     for (size_t i = 0; i < in->destination->count; i++) {
         const struct tree_entry *entry = in->destination->all[i];
         if (!is_in_source(entry) && is_covered(in->past, entry)) {
             base_keep(&in->past->base, BASE_HELD, base_path_key(entry->path));
-            lacks_file |= !entry->is_directory && (entry->hints.is_kept || may_be_missing(plan, entry));
+            lacks_file |= !entry->is_directory && may_be_missing(plan, entry);
         }
     }
     base_sweep(&in->past->base, BASE_HELD);

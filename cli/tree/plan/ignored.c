@@ -16,7 +16,8 @@ static bool has_kept_entry(const struct plan_input *in, const struct tree_entry 
     const struct tree_entries *entries = in->destination;
     for (size_t i = entries_position(entries, directory->path, true) + 1;
          i < entries->count && is_below(entries->all[i], directory); i++) {
-        if (entries->all[i]->hints.is_kept || !plan_selects(in->filter, entries->all[i])) {
+        const struct tree_entry *entry = entries->all[i];
+        if (entry->hints.is_kept || entry->hints.is_doubted || !plan_selects(in->filter, entry)) {
             return true;
         }
     }
@@ -48,7 +49,7 @@ void ignored_keep_below_mistakes(const struct plan_input *in, const struct ignor
     EACH_IGNORE_FILE(file, rules) {
         for (size_t i = 0; file->mistake && i < in->destination->count; i++) {
             struct tree_entry *entry = in->destination->all[i];
-            entry->hints.is_kept |= !entry->counterpart && ignore_file_is_above(file, entry_stored_path(entry));
+            entry->hints.is_doubted |= !entry->counterpart && ignore_file_is_above(file, entry_stored_path(entry));
         }
     }
 }

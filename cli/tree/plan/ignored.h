@@ -13,7 +13,7 @@
 void ignored_keep_local_rules(const struct plan_input *in, const struct ignore_set *rules);
 /* For a stored target. Sets `is_kept` in the extra entries that `guards` excludes, and then in their rules. */
 void ignored_guard_stored(const struct plan_input *in, struct ignore_set *guards);
-/* A stored file with a mistake may mean any path, so this sets `is_kept` in all extra entries below its directory. */
+/* A stored file with a mistake may mean any path, so this sets `is_doubted` in all extra entries below it. */
 void ignored_keep_below_mistakes(const struct plan_input *in, const struct ignore_set *rules);
 
 #endif

@@ -191,6 +191,16 @@ static void find_unmounted(struct planner *p) {
     }
 }
 
+/* Whether the source has a file where this entry is or has a directory, or the reverse. */
+static bool is_in_the_way(const struct tree_entries *source, const struct tree_entry *entry) {
+    for (const struct tree_entry *at = entry; at; at = at->parent) {
+        if (entries_find(source, at->path, !at->is_directory)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Marks the destination entries that must not be deleted. */
 static void protect(struct planner *p) {
     for (size_t i = p->destination->count; i-- > 0;) {
@@ -201,6 +211,7 @@ static void protect(struct planner *p) {
             entry->plan.is_protected = true;
         }
         entry->plan.is_protected |= entry->hints.is_kept;
+        entry->plan.is_protected |= entry->hints.is_doubted && is_in_the_way(p->source, entry); /* See spare_doubted. */
         /* A directory must stay while anything in it stays. A flat folder is only a name, so it can go. */
         if (entry->plan.is_protected && entry->parent && (is_restore(p) || p->options->stages)) {
             entry->parent->plan.is_protected = true;
@@ -582,16 +593,6 @@ static bool is_obstructed(const struct tree_entries *destination, const struct t
     return old && old->plan.is_protected;
 }
 
-/* Whether the source has a file where this entry is or has a directory, or the reverse. */
-static bool is_in_the_way(const struct tree_entries *source, const struct tree_entry *entry) {
-    for (const struct tree_entry *at = entry; at; at = at->parent) {
-        if (entries_find(source, at->path, !at->is_directory)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* An empty directory is not worth keeping a file out. A moved file stays until its new path exists (I17). It may then
  * obstruct another swap. */
 void plan_hold(const struct plan_input *in, struct tree_plan *plan, hold_test *is_held) {
@@ -610,9 +611,25 @@ void plan_hold(const struct plan_input *in, struct tree_plan *plan, hold_test *i
     } while (known < plan->held);
 }
 
-static void apply_past(const struct plan_input *in, struct tree_plan *plan) {
-    hold_decide(in, plan);
-    pending_loss_decide(in, plan);
+/* This follows the holds, which must count these files. The correction of the mistake would otherwise delete them. */
+static void spare_doubted(struct planner *p) {
+    for (size_t i = p->destination->count; i-- > 0;) {
+        struct tree_entry *entry = p->destination->all[i];
+        if (entry->hints.is_doubted && !entry->plan.is_protected && !entry->is_directory) {
+            p->plan->deletions--;
+            p->plan->losses -= entry_is_lost(entry);
+        }
+        entry->plan.is_protected |= entry->hints.is_doubted;
+        if (entry->hints.is_doubted && entry->parent) {
+            entry->parent->hints.is_doubted = true;
+        }
+    }
+    if (p->plan->refusal == PLAN_TOO_MANY && p->plan->losses <= p->options->max_delete) {
+        p->plan->refusal = PLAN_ACCEPTED;
+    }
+}
+
+static void block_obstructed(const struct plan_input *in) {
     for (size_t i = 0; i < in->source->count; i++) {
         struct tree_entry *entry = in->source->all[i];
         if (is_obstructed(in->destination, entry)) {
@@ -716,8 +733,11 @@ void plan_make(const struct plan_input *in, struct tree_plan *out) {
         out->refusal = PLAN_TOO_MANY;
     }
     if (in->past) {
-        apply_past(in, out);
+        hold_decide(in, out);
+        pending_loss_decide(in, out);
     }
+    spare_doubted(&p);
+    block_obstructed(in);
     if (out->refusal == PLAN_EMPTY_SOURCE) {
         out->count = 0;
         return;
