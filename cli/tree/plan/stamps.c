@@ -113,6 +113,8 @@ void stamps_mark(const struct plan_input *in) {
             entry->history = find_history(in, entry);
             const bool stays = entry->history == HISTORY_KEPT_COPY && in->options->keeps_newer;
             entry->hints.is_marked |= entry->history > HISTORY_SAME && !stays;
+            /* Size and time do not show that a copy is not the last one. */
+            entry->hints.is_marked |= entry->history == HISTORY_UNKNOWN && pending_loss_keeps_copy(in->past, entry);
         }
     }
 }

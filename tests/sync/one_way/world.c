@@ -656,8 +656,8 @@ int main(int argc, char **argv) {
     for (uint64_t seed = first; seed < first + count; seed++) {
         run_seed(seed);
     }
-    /* A spoiled rule during a hold or a loss, a new mirror after the base has been displaced, and a late save. */
-    static const uint64_t rare_seeds[] = {700537, 800454, 701229, 709168, 805998};
+    /* Each has a coincidence that about one seed in 10,000 draws. */
+    static const uint64_t rare_seeds[] = {700537, 800454, 701229, 709168, 805998, 903913};
     for (size_t i = 0; argc == 1 && i < COUNT_OF(rare_seeds); i++) {
         run_seed(rare_seeds[i]);
     }
