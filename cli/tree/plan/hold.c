@@ -355,7 +355,9 @@ static bool is_due(const struct plan_input *in, const struct tree_plan *plan, st
     const bool was_absent = counts.losses > 0 && base_has(&in->past->base, BASE_HOLDS_ALL, WAS_ABSENT);
     if (is_strict(in->past)) {
         const bool is_half_restored = counts.losses >= ACCIDENT_FILES_MIN && stamps_show_restore(in, plan);
-        return is_half_restored || is_accident(in->past, counts) || was_absent;
+        /* A hold may leave a rest that is too small for an accident of its own. */
+        const bool extends_hold = plan->held > 0 && 2 * counts.losses > counts.files;
+        return is_half_restored || is_accident(in->past, counts) || was_absent || extends_hold;
     }
     const uint64_t before = earlier_size(in->past, counts.files);
     return has_shrunk(before, counts) || counts.lacks_disk || (was_absent && counts.offered < before);
