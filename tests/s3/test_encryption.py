@@ -776,7 +776,10 @@ def test_commands_and_s3_set_the_same_default(keyed, small, safe):
 def test_a_default_of_release_0_4_moves_into_the_record(keyed, small, keys, safe):
     def put_encrypts():
         name = f"{safe}/{next(NUMBERS)}"
-        small.shoal("put", "-", name, stdin=b"data", env=keys)
+        put = small.run("put", "-", name, stdin=b"data", env=keys)
+        if b"refuses plain text" in put.stderr:  # The default has arrived during this put.
+            return False
+        assert put.returncode == 0, put.stderr
         return "encryption" in stat_of(small, name)
 
     keyed.put_bucket_encryption(Bucket=safe, **by_default())
