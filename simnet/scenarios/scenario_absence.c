@@ -210,6 +210,21 @@ static void lose_part_time_seat(struct script *s) {
     fixture_end(d);
 }
 
+/* A part-time node that is away loses its seat too. If it left first, its return would not help the quorum. */
+static void lose_two_seats(struct script *s) {
+    struct sim_fixture *d =
+        found(s, (struct fixture_options){
+                     .nodes = 5, .replicas = 5, .layout = "abcde", .part_time = NODE(4) | NODE(5), .bits = BITS});
+    fixture_run_for(d, SETTLE_MS);
+    fixture_crash(d, 4, SIM_CRASH_POWER);
+    fixture_go_out(d, AWAY);
+    script_require(s, count_groups_with(d, 3) > 0, "two voters leave");
+    fixture_start(d, 4);
+    fixture_start(d, AWAY);
+    fixture_run_for(d, SWEPT_MS);
+    fixture_end(d);
+}
+
 /* Without the member that goes out, only three voters on three hosts survive a host. Nodes 1 and 5 share one seat. */
 static void cede_steady_seat(struct script *s, uint32_t out) {
     const struct fixture_options options = {
@@ -233,6 +248,7 @@ static void cede_steady_seat(struct script *s, uint32_t out) {
 
 /* The node that goes out shares its host. */
 void scenario_absent_seat(struct script *s) {
+    lose_two_seats(s);
     cede_steady_seat(s, 4);
     cede_steady_seat(s, AWAY);
     lose_part_time_seat(s);

@@ -48,7 +48,8 @@ enum {
     RANK_NOT_STEADY = 16,
     RANK_STAND_IN = 32,
     RANK_UNREACHABLE = 64,
-    RANK_SAME_ROLE = 128
+    RANK_OUT = 128,
+    RANK_SAME_ROLE = 256
 };
 
 /* Whether the voter shares its host with another, while the group keeps a learner for a node that was out. That node
@@ -89,6 +90,9 @@ static unsigned leaving_rank(const struct replica *r, const struct raft_replica 
     }
     if (dead) {
         rank |= RANK_UNREACHABLE;
+    }
+    if (own && own->state == MEMBER_OUT) {
+        rank |= RANK_OUT;
     }
     if (same_host) {
         rank |= RANK_SAME_HOST;
