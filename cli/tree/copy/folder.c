@@ -180,12 +180,12 @@ static int list_paths(struct folder_listing *l, struct tree_entry *const *paths,
 static int list_folder(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
     const struct transfer *t = side->transfer;
     struct folder_listing l = {.side = side, .scope = scope, .entries = out};
-    if (side == &t->target_side && !t->options->plan.skip_unchanged) {
-        entries_finish(out); /* everything is written anyway */
+    TRY(transfer_connect(side));
+    if (transfer_skips_listing(side)) {
+        entries_finish(out);
         return CLI_DONE;
     }
 
-    TRY(transfer_connect(side));
     if (!scope_is_whole(scope)) {
         TRY(remote_index_is_restricted(side->shoal, side->tree->root, &side->is_restricted));
     }

@@ -10,7 +10,6 @@
 #include "cli/term/spelling.h"
 #include "cli/tree/list/remote_index.h"
 #include "cli/tree/copy/transfer.h"
-#include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
@@ -236,25 +235,17 @@ static int list_earlier(struct receipt *r, const struct transfer *t, struct shoa
 }
 
 /* These commands do not list a target folder, except for one request that tests whether it is empty. This takes the
- * place of that request. The workers get a connection that has worked, and report the failure of any other. */
+ * place of that request. The workers report any failure. */
 static void probe_target(struct receipt *r, struct transfer *t) {
-    const struct cli_connect_params quietly = {.lazy = true, .quiet = true};
-    struct shoal *shoal;
-    CHECK(!t->target_side.shoal);
-    if (cli_connect(t->target_side.tree->swarm, &quietly, t->interrupt_fd, &shoal) != CLI_DONE) {
-        return;
-    }
-    receipt_begin_bucket(r, shoal, t->to);
-    const int rc = list_earlier(r, t, shoal);
+    receipt_begin_bucket(r, t->target_side.shoal, t->to);
+    const int rc = list_earlier(r, t, t->target_side.shoal);
     r->is_earlier_complete = rc == SHOAL_DONE;
     r->had_empty_target = r->is_earlier_complete && r->earlier.count == 0;
     t->probe = r->had_empty_target ? TARGET_EMPTY : TARGET_MAY_HAVE_NAMES;
-    if (rc < 0) {
-        r->bucket_lookup = NULL; /* It is freed with its handle. */
-        shoal_close(shoal);
-        return;
+    if (rc < 0) { /* The closing line must not wait for a lookup that fails likewise. */
+        shoal_op_free(r->bucket_lookup);
+        r->bucket_lookup = NULL;
     }
-    t->target_side.shoal = shoal;
 }
 
 void receipt_begin_tree(struct receipt *r, struct transfer *t) {

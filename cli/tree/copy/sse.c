@@ -96,22 +96,11 @@ int sse_compare(struct transfer *t, int root, struct tree_entries *local, const 
     return pool_finish(&t->pool);
 }
 
-/* A connection that has worked stays open for the workers. They report the failure of any other. */
-static bool is_empty(struct tree_side *side, const char *folder) {
-    const struct cli_connect_params connect = {.lazy = true, .quiet = true};
+static bool is_empty(struct shoal *shoal, const char *folder) {
     const struct shoal_file *file;
-    struct shoal *shoal = side->shoal;
-    if (!shoal && cli_connect(side->tree->swarm, &connect, side->transfer->interrupt_fd, &shoal) != CLI_DONE) {
-        return false;
-    }
     struct shoal_op *op = shoal_list(shoal, folder, SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
     const int rc = shoal_file_next(shoal_op_set_timeout(op, PROBE_MS), &file);
     shoal_op_free(op);
-    if (rc >= 0) {
-        side->shoal = shoal;
-    } else if (!side->shoal) {
-        shoal_close(shoal);
-    }
     return rc == SHOAL_DONE;
 }
 
@@ -119,7 +108,7 @@ bool sse_may_be_replaced(struct transfer *t) {
     const struct cli_args *swarm = t->target_side.tree->swarm;
     const struct tree_entries *stored = &t->destination;
     if (!t->options->plan.skip_unchanged) {
-        return swarm && !bucket_keys_may_have(t->to) && !is_empty(&t->target_side, t->to);
+        return swarm && !bucket_keys_may_have(t->to) && !is_empty(t->target_side.shoal, t->to);
     }
     for (size_t i = 0; i < stored->count; i++) {
         if (stored->all[i]->listed.has_sse) {

@@ -77,12 +77,18 @@ void transfer_release(struct transfer *t) {
     entries_release(&t->destination);
 }
 
+bool transfer_skips_listing(const struct tree_side *side) {
+    const struct transfer *t = side->transfer;
+    return side == &t->target_side && !t->options->plan.skip_unchanged;
+}
+
 int transfer_connect(struct tree_side *side) {
     if (side->shoal) {
         return CLI_DONE;
     }
     const struct transfer *t = side->transfer;
-    const struct cli_connect_params connect = {.outlasts_restart = true};
+    const bool needs_no_node = t->options->dry_run && transfer_skips_listing(side);
+    const struct cli_connect_params connect = {.outlasts_restart = true, .lazy = needs_no_node};
     TRY(cli_connect(side->tree->swarm, &connect, t->interrupt_fd, &side->shoal));
     const bool shares_swarm = side == &t->target_side && side->tree->swarm == t->source_side.tree->swarm;
     if (t->options->health.is_checked && !shares_swarm) {
@@ -430,6 +436,7 @@ bool transfer_plan(struct transfer *t) {
 void transfer_start_pool(struct transfer *t, transfer_work *work, void *ctx) {
     const bool restores = t->options->plan.direction == PLAN_RESTORE;
     const struct tree_side *side = restores ? &t->source_side : &t->target_side;
+    CHECK(side->shoal || !side->tree->swarm);
     pool_start(&t->pool, &(const struct pool_params){.args = side->tree->swarm,
                                                      .shoal = side->shoal,
                                                      .other = restores ? NULL : t->source_side.shoal,

@@ -23,7 +23,7 @@
 struct tree_side {
     struct transfer *transfer;
     const struct tree *tree;
-    struct shoal *shoal;     /* of a folder, after transfer_connect */
+    struct shoal *shoal;     /* Every folder has one once it is listed, even if its listing was skipped. */
     struct shoal_op *health; /* a shoal_health_check, or NULL */
     bool is_restricted;      /* the client's rights hide a part of that folder; known only for a partial run */
     int root;                /* of a directory, or -1 */
@@ -74,7 +74,9 @@ typedef int transfer_work(void *ctx, struct pool_worker *w, void *action);
 void transfer_init(struct transfer *t, struct tree_options *options, const struct tree *source,
                    const struct tree *target, struct tree_pass *pass);
 void transfer_release(struct transfer *t);
-/* Gives a folder its handle. Prints errors and returns an exit code. */
+/* Whether the side is a target in which everything is written anyway, as by put -r, cp -r and mv -r. */
+bool transfer_skips_listing(const struct tree_side *side);
+/* Gives a folder its handle, as its listing does. Prints errors and returns an exit code. */
 int transfer_connect(struct tree_side *side);
 /* Starts t->pool. Its workers are connected to the target, or to the source if the target is a directory. */
 void transfer_start_pool(struct transfer *t, transfer_work *work, void *ctx);
