@@ -224,7 +224,7 @@ static int check_operands(struct cli_args *args, bool recursive) {
         return CLI_STOP;
     }
     if (args->operand_count == 2) {
-        return CLI_END;
+        return hint_check_copy(args);
     }
     if (recursive) {
         return cli_refuse(
@@ -234,7 +234,7 @@ static int check_operands(struct cli_args *args, bool recursive) {
     if (!names_is_folder(last)) {
         return cli_refuse(args, "%s: for several files, end with a folder such as BUCKET/, not '%s'", command, last);
     }
-    if (hint_refuse_ambiguous_copy(args, args->operands[0], last) == CLI_STOP) {
+    if (hint_check_copy(args) == CLI_STOP) {
         return CLI_STOP;
     }
     return names_check_distinct(args);
@@ -337,7 +337,8 @@ const struct cli_command command_cp = {
     .options = cp_options,
     .description = "If NEW ends in a slash, the last part of NAME is appended to it.\n\n"
                    "A local path starts with /, ./ or ../, and a destination may also be '.' or '..'. With a local\n"
-                   "source, cp is 'shoal put'. With a local destination, it is 'shoal get'.\n\n"
+                   "source, cp is 'shoal put'. With a local destination, it is 'shoal get'. If an operand could be\n"
+                   "local or stored, as in 'cp s3://docs/a.txt out/', cp refuses: write ./out/ or s3://out/.\n\n"
                    "A copy shares its data with the original, so it takes no extra space. Later changes to one do not\n"
                    "affect the other. A coded file that is copied into a replicated bucket is decoded "
                    "first.\n\n" TREE_PATTERN_USAGE TREE_IGNORE_USAGE "\n"
@@ -367,7 +368,8 @@ const struct cli_command command_mv = {
                 "  shoal mv [-d DIR] [--if-absent] [OPTION...] -r FOLDER NEW_FOLDER\n",
     .options = mv_options,
     .description =
-        "If NEW ends in a slash, the last part of NAME is appended to it.\n\n"
+        "If NEW ends in a slash, the last part of NAME is appended to it. As cp does, mv refuses an operand\n"
+        "that could be a local path. Start such a stored name with shoal:// or s3://.\n\n"
         "Each file moves in one transaction, so after any failure it has exactly one of its two names. Retry\n"
         "an interrupted mv -r to move the rest. 'shoal undo' on the old name restores the moved file there;\n"
         "a rename within a file system keeps no such version. mv -r out of one copies all hard links before\n"

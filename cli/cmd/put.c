@@ -219,6 +219,9 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
     if (count > 2) {
         return put_check_sources(args, p);
     }
+    if (p->destination) {
+        return hint_check_put(args, args->operands[0], p->destination);
+    }
     return CLI_END;
 }
 
@@ -606,9 +609,6 @@ static void put_warn_of_surprise(const struct cli_args *args, const struct put *
         return;
     }
     if (p->exit_code != CLI_DONE || p->has_warned) {
-        return;
-    }
-    if (hint_after_put(args, args->operands[0], p->destination)) {
         return;
     }
     put_warn_of_missing_slash(args, p);

@@ -12,6 +12,8 @@
 #include "node/base/name_escape.h"
 #include "node/system/libc.h"
 
+#define URL_SIZE (NAMES_TEXT_SIZE + sizeof("shoal://default/"))
+
 /* Returns S_IFREG, S_IFDIR and so on, or 0. */
 static mode_t local_type(const char *path) {
     struct stat st;
@@ -249,7 +251,7 @@ int hint_report(const struct cli_args *args, const char *name, const struct shoa
     return CLI_NOT_FOUND;
 }
 
-/* ---- warnings ---------------------------------------------------------------------------------------------------- */
+/* ---- refusals ---------------------------------------------------------------------------------------------------- */
 
 static size_t parent_size(const char *path) {
     size_t size = size_without_slash(path);
@@ -270,88 +272,127 @@ static bool are_local_siblings(const char *a, const char *b) {
     return local_type(a) != 0 && local_type(a) == local_type(b);
 }
 
-/* Standard input has no name to keep, so its destination is meant as typed. */
-static bool warn_of_colon(const struct cli_args *args, const char *source, const char *destination) {
-    char meant[NAMES_TEXT_SIZE], whole[NAMES_TEXT_SIZE + NAME_MAX];
-    if (strcmp(source, "-") == 0 || !respell_destination(source, destination, meant)) {
-        return false;
-    }
-    (void)snprintf(whole, sizeof(whole), "%s%s", meant, names_is_folder(meant) ? sys_base_name(source) : "");
-    cli_warning("%s names a file in the bucket 'default', because a bucket ends with a slash, not a colon; to "
-                "move it: %s",
-                SHELL_WORD(destination), SHELL_COMMAND(args, "mv --if-absent", destination, whole));
-    return true;
+/* Spells an operand so that it can only be a stored name. */
+static const char *url_of(const struct cli_args *args, const char *name, char out[URL_SIZE]) {
+    const bool has_bucket = strchr(name, '/') || cli_given(args, "recursive");
+    (void)snprintf(out, URL_SIZE, "shoal://%s%s", has_bucket ? "" : "default/", name);
+    return out;
 }
 
-bool hint_after_put(const struct cli_args *args, const char *source, const char *destination) {
-    if (warn_of_colon(args, source, destination)) {
-        return true;
+/* With -r, the destination is a folder, and a colon makes that invalid anyway. */
+static int refuse_colon(struct cli_args *args, const char *verb, const char *source, const char *destination) {
+    char meant[NAMES_TEXT_SIZE], typed_url[URL_SIZE], meant_url[URL_SIZE];
+    if (cli_given(args, "recursive") || !respell_destination(source, destination, meant)) {
+        return CLI_END;
     }
-    if (names_is_local(destination)) {
-        cli_warning("the stored file is named '%s', because the swarm has no current folder; to keep its name: %s",
-                    destination, SHELL_RETRY(args, "put", source));
-        return true;
+    return cli_refuse(args,
+                      "%s: a bucket ends with a slash, not a colon; for a file named %s, write %s; for the bucket: %s",
+                      args->command->name, SHELL_WORD(destination), SHELL_WORD(url_of(args, destination, typed_url)),
+                      SHELL_RETRY(args, verb, source, url_of(args, meant, meant_url)));
+}
+
+int hint_check_put(struct cli_args *args, const char *source, const char *destination) {
+    char url[URL_SIZE];
+    if (strcmp(source, "-") == 0) {
+        return CLI_END; /* Standard input has no name to keep, so its destination is meant as typed. */
+    }
+    if (refuse_colon(args, "put", source, destination) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (names_is_local(destination) && !strchr(destination, '/') && !cli_given(args, "recursive")) {
+        return cli_refuse(
+            args, "put: the swarm has no current folder; for a file named %s, write %s; to keep its name: %s",
+            SHELL_WORD(destination), SHELL_WORD(url_of(args, destination, url)), SHELL_RETRY(args, "put", source));
     }
     if (!are_local_siblings(source, destination)) {
-        return false;
+        return CLI_END;
     }
-    cli_warning("%s was stored under the name %s; to store both, end with a folder: %s", SHELL_WORD(source),
-                SHELL_WORD(destination), SHELL_RETRY(args, put_verb(source), source, destination, "default/"));
-    return true;
+    return cli_refuse(args,
+                      "put: %s could be a second source or a stored name; for the name, write %s; to store both: %s",
+                      SHELL_WORD(destination), SHELL_WORD(url_of(args, destination, url)),
+                      SHELL_RETRY(args, put_verb(source), source, destination, "default/"));
 }
 
+static bool may_be_local_source(const char *source) {
+    return !names_has_scheme(source) && (strcmp(source, "-") == 0 || local_type(source) != 0);
+}
+
+/* As in "cp a.txt docs/". */
 static bool resembles_upload(const char *source, const char *destination) {
-    if (names_has_scheme(source) || local_type(source) == 0) {
-        return false;
-    }
-    return names_has_scheme(destination) || (!strchr(source, '/') && strchr(destination, '/'));
+    return may_be_local_source(source) && !strchr(source, '/') && strchr(destination, '/');
 }
 
-static bool resembles_download(const char *source, const char *destination, bool is_tree) {
+/* Beside a URL, aws and s5cmd take any other word for a path, and create its directory. Without a URL, only a local
+ * directory gives doubt, and the bucket of that name may have other readers than the source. */
+static bool may_be_download(const char *source, const char *destination) {
     if (names_has_scheme(destination)) {
         return false;
     }
     if (names_has_scheme(source) || strcmp(destination, "-") == 0) {
         return true;
     }
-    if (!is_tree && !strchr(destination, '/')) {
-        return strchr(source, '/') != NULL;
-    }
     return starts_with_local_directory(destination) && !starts_with_local_directory(source);
 }
 
-bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination) {
-    const bool is_tree = cli_given(args, "recursive");
-    const bool moves = args->command == &command_mv;
-    if (warn_of_colon(args, source, destination)) {
-        return true;
+static bool may_be_upload(const struct cli_args *args, const char *source, const char *destination) {
+    if (names_has_scheme(destination)) {
+        return may_be_local_source(source);
     }
-    if (resembles_upload(source, destination) && (!moves || names_has_scheme(destination))) {
+    return args->operand_count > 2 && resembles_upload(source, destination);
+}
+
+static int refuse_local_or_stored(struct cli_args *args, const char *operand, const char *purpose, const char *verb) {
+    char url[URL_SIZE];
+    if (args->operand_count > 2) {
+        return cli_refuse(args,
+                          "%s: %s could be local or stored: use 'shoal %s' with these arguments, or start the stored "
+                          "names with shoal://",
+                          args->command->name, SHELL_WORD(operand), verb);
+    }
+    return cli_refuse(args, "%s: %s could be local or stored; for the stored name, write %s; to %s%s: %s",
+                      args->command->name, SHELL_WORD(operand), SHELL_WORD(url_of(args, operand, url)), purpose,
+                      args->command == &command_mv ? " a copy" : "",
+                      SHELL_RETRY(args, verb, args->operands[0], args->operands[1]));
+}
+
+int hint_check_copy(struct cli_args *args) {
+    const char *first = args->operands[0], *destination = args->operands[args->operand_count - 1];
+    const bool uploads = args->command == &command_cp && may_be_local_source(first);
+    if (refuse_colon(args, uploads ? "put" : args->command->name, first, destination) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    for (int i = 0; i + 1 < args->operand_count; i++) {
+        const char *source = args->operands[i];
+        if (may_be_upload(args, source, destination)) {
+            return refuse_local_or_stored(args, source, "upload", put_verb(source));
+        }
+        if (may_be_download(source, destination)) {
+            return refuse_local_or_stored(args, destination, "download",
+                                          cli_given(args, "recursive") ? "get -r" : "get");
+        }
+    }
+    return CLI_END;
+}
+
+/* ---- warnings ---------------------------------------------------------------------------------------------------- */
+
+bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination) {
+    const bool moves = args->command == &command_mv;
+    if (!moves && resembles_upload(source, destination)) {
         cli_warning("the source was the stored %s, not the local one; to upload: %s", SHELL_WORD(source),
                     SHELL_RETRY(args, put_verb(source), source, destination));
         return true;
     }
-    if (!resembles_download(source, destination, is_tree)) {
+    if (cli_given(args, "recursive") || strchr(destination, '/') || !strchr(source, '/')) {
         return false;
     }
     if (moves) {
         cli_warning("%s is a stored name, not a local path; 'shoal get' downloads", SHELL_WORD(destination));
     } else {
         cli_warning("%s is a stored name, because a local path starts with ./ in cp; to download: %s",
-                    SHELL_WORD(destination), SHELL_RETRY(args, is_tree ? "get -r" : "get", source, destination));
+                    SHELL_WORD(destination), SHELL_RETRY(args, "get", source, destination));
     }
     return true;
-}
-
-int hint_refuse_ambiguous_copy(struct cli_args *args, const char *source, const char *destination) {
-    const bool is_upload = resembles_upload(source, destination);
-    if (!is_upload && !resembles_download(source, destination, false)) {
-        return CLI_END;
-    }
-    return cli_refuse(args,
-                      "%s: '%s' could be local or stored: use 'shoal %s' with these arguments, or start the stored "
-                      "names with shoal://",
-                      args->command->name, is_upload ? source : destination, is_upload ? "put" : "get");
 }
 
 bool hint_resembles_folder(const char *source, const char *destination) {

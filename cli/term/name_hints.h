@@ -13,12 +13,13 @@ bool hint_for_invalid(const struct cli_args *args, const char *name, char out[HI
 /* As cli_report, for an operation on a name that should exist. */
 int hint_report(const struct cli_args *args, const char *name, const struct shoal_op *op, int status);
 
-/* These two follow a command with two operands that has succeeded. They send no request, and return true if they have
- * printed a warning. */
-bool hint_after_put(const struct cli_args *args, const char *source, const char *destination);
+/* These two refuse operands that probably do not mean what the command would do with them, and print both spellings.
+ * They send no request, and return CLI_END or CLI_STOP. The second takes all operands of cp or mv. */
+int hint_check_put(struct cli_args *args, const char *source, const char *destination);
+int hint_check_copy(struct cli_args *args);
+/* Follows a copy or move between two stored names, of which one resembles a local file. It sends no request, and
+ * returns true if it has printed a warning. */
 bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination);
-/* Refuses a copy of several files, of which hint_after_copy would warn. Returns CLI_END or CLI_STOP. */
-int hint_refuse_ambiguous_copy(struct cli_args *args, const char *source, const char *destination);
 /* Whether the source has an extension and its new name has none, as in "put a.txt docs/sub". */
 bool hint_resembles_folder(const char *source, const char *destination);
 

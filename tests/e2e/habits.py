@@ -63,6 +63,20 @@ def stored(name):
     return piped("shoal cat -- " + shlex.quote(name))[0]
 
 
+def refusal(line):
+    """Returns the error of a line that must leave the swarm unchanged."""
+    before = requests()
+    error = piped(line, 2)[1]
+    assert set(requests() - before) <= {"list", "stat", "buckets"}, (line, error)
+    return error
+
+
+def as_stored(line, operand):
+    """Repeats a refused line with the spelling of a stored name that its error gives."""
+    url = re.search(r"write (shoal://\S+);", refusal(line))[1]
+    piped(" ".join(url if word == operand else word for word in line.split()))
+
+
 def write(*paths):
     for path in map(Path, paths):
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -127,34 +141,81 @@ class Surprises(InDirectory):
         self.assertEqual(piped("shoal put -r down/ spill/")[1], "")
 
     def test_a_pattern_with_two_matches(self):
-        warning = piped("shoal put *.txt")[1]
-        self.assertEqual(stored("b.txt"), "a.txt")
-        follow(warning)
+        follow(refusal("shoal put *.txt"))
         self.assertEqual(stored("b.txt"), "b.txt")
+        follow(refusal("shoal put -r *a"))
+        self.assertEqual(stored("default/beta/README"), "beta/README")
+        as_stored("shoal put a.txt b.txt", "b.txt")
+        self.assertEqual(stored("b.txt"), "a.txt")
+        for words in "./a.txt b.txt", "a.txt a.txt", "a.txt c.txt", "-r ./alpha down":
+            self.assertEqual(piped("shoal put " + words)[1], "")
+
+    def test_a_put_into_the_current_folder(self):
+        write("here.txt")
+        follow(refusal("shoal put here.txt ."))
+        self.assertEqual(stored("here.txt"), "here.txt")
+        as_stored("shoal put here.txt .", ".")
+        piped("shoal rm --now .")
 
     def test_a_stored_source_with_a_local_namesake(self):
-        warning = piped("echo old | shoal put - a.txt; shoal cp a.txt s3://namesake/")[
-            1
-        ]
+        piped("echo old | shoal put - a.txt")
+        for verb in "cp", "mv":
+            follow(refusal(f"shoal {verb} a.txt s3://namesake-{verb}/"))
+            self.assertEqual(stored(f"namesake-{verb}/a.txt"), "a.txt")
+        as_stored("shoal cp a.txt s3://namesake/", "a.txt")
         self.assertEqual(stored("namesake/a.txt"), "old\n")
-        follow(warning)
+        follow(piped("shoal cp a.txt namesake/")[1])
         self.assertEqual(stored("namesake/a.txt"), "a.txt")
+        self.assertIn("shoal put - s3:", refusal("shoal cp - s3://namesake/b"))
+        follow(refusal("shoal cp -r alpha s3://namesake/alpha"))
+        self.assertEqual(stored("namesake/alpha/x.c"), "alpha/x.c")
+        refusal("shoal cp namesake/a.txt b.txt s3://namesake/several/")
 
-    def test_a_destination_that_looks_local(self):
-        piped("shoal put a.txt looks/")
-        for source, path in (
-            ("looks/a.txt", "down/c.txt"),
-            ("s3://looks/a.txt", "c.txt"),
+    def test_a_destination_that_could_be_local(self):
+        piped("shoal put a.txt hr/ && shoal put b.txt down/a.txt")
+        piped("shoal bucket create downloads public=yes")
+        for words, path in (
+            ("s3://hr/a.txt downloads/", "downloads/a.txt"),
+            ("s3://hr/a.txt down/a.txt", "down/a.txt"),
+            ("shoal://hr/a.txt c.txt", "c.txt"),
+            ("hr/a.txt down/", "down/a.txt"),
+            ("hr/a.txt down", "down/a.txt"),
+            ("-r s3://hr new", "new/a.txt"),
+            ("-r hr down", "down/a.txt"),
         ):
-            follow(piped(f"shoal cp {source} {path}")[1])
-            self.assertEqual(Path(path).read_text(), "a.txt")
-        self.assertEqual(piped("shoal cp looks/a.txt shoal://down/")[1], "")
+            for verb in "cp", "mv":
+                with self.subTest(f"{verb} {words}"):
+                    follow(refusal(f"shoal {verb} {words}"))
+                    self.assertEqual(Path(path).read_text(), "a.txt")
+                    Path(path).unlink()
+        self.assertEqual(follow(refusal("shoal cp hr/a.txt -")), "a.txt")
+        refusal("shoal cp hr/other s3://hr/a.txt elsewhere/")
+        as_stored("shoal cp s3://hr/a.txt downloads/", "downloads/")
+        as_stored("shoal cp -r s3://hr hr-copy", "hr-copy")
+        as_stored("shoal mv s3://hr/a.txt pay.txt", "pay.txt")
+        piped("shoal stat downloads/a.txt && shoal cat hr-copy/a.txt pay.txt")
+
+    def test_copies_between_stored_names(self):
+        piped("shoal put -r alpha alpha && shoal put a.txt plain/")
+        for words in (
+            "cp plain/a.txt plain2/",
+            "cp plain/a.txt shoal://down/",
+            "cp s3://plain/a.txt s3://down/b",
+            "mv plain2/a.txt s3://plain3/",
+            "cp alpha/x.c alpha/y.c",
+            "cp alpha/x.c down/x.c",
+            "cp -r plain plain4",
+            "mv -r s3://plain4 s3://down/plain",
+        ):
+            self.assertEqual(piped("shoal " + words)[1], "", words)
 
     def test_a_stray_copy(self):
         piped("shoal put a.txt stray/")
-        follow(typed("shoal cp stray/a.txt down/stray").splitlines()[-1])
-        piped("shoal stat down/stray", 3)
-        self.assertEqual(typed("shoal undo down/stray"), "restored 1 file")
+        follow(typed("shoal cp stray/a.txt stray.txt").splitlines()[-1])
+        piped("shoal stat stray.txt", 3)
+        self.assertEqual(typed("shoal undo stray.txt"), "restored 1 file")
+        follow(piped("shoal cp stray/a.txt stray.txt")[1])
+        self.assertEqual(Path("stray.txt").read_text(), "a.txt")
 
     def test_a_missing_slash(self):
         follow(typed("shoal put a.txt slash"))
@@ -168,17 +229,17 @@ class Surprises(InDirectory):
         )
 
     def test_a_remote_with_a_colon(self):
-        for line, status, name in (
-            ("put a.txt colon:", 0, "colon/a.txt"),
-            ("put a.txt me@Colon:c.txt", 0, "colon/c.txt"),
-            ("cp ./a.txt colon:sub", 0, "colon/sub/a.txt"),
-            ("cp colon/a.txt colon2:", 0, "colon2/a.txt"),
-            ("mv colon2/a.txt colon3:.", 0, "colon3/a.txt"),
-            ("cp alpha/x.c colon:", 3, "colon/x.c"),
-            ("cp -r beta colon4:", 2, "colon4/y.c"),
+        for line, name in (
+            ("put a.txt colon:", "colon/a.txt"),
+            ("put a.txt me@Colon:c.txt", "colon/c.txt"),
+            ("cp ./a.txt colon:sub", "colon/sub/a.txt"),
+            ("cp s3://colon/a.txt colon2:", "colon2/a.txt"),
+            ("mv colon2/a.txt colon3:.", "colon3/a.txt"),
+            ("cp alpha/x.c colon:", "colon/x.c"),
+            ("cp -r beta colon4:", "colon4/y.c"),
         ):
             with self.subTest(line):
-                follow(piped("shoal " + line, status)[1])
+                follow(refusal("shoal " + line))
                 piped("shoal stat " + name)
         self.assertNotIn("colon", piped("shoal ls")[0])
         self.assertIn("valid name is colon/", typed("shoal put -r alpha colon:", 2))
@@ -194,6 +255,8 @@ class Surprises(InDirectory):
             "- user:ann",
         ):
             self.assertEqual(piped("shoal put " + words), ("", ""))
+        as_stored("shoal put a.txt user:bob", "user:bob")
+        self.assertEqual(stored("user:bob"), "a.txt")
 
     def test_check_warns_of_a_single_copy(self):
         piped("shoal put -r alpha single/")
@@ -251,7 +314,7 @@ class SafeAdvice(InDirectory):
     def test_a_download_keeps_its_condition(self):
         piped("shoal put a.txt careful/mine")
         follow(typed("shoal get --no-clobber 'careful/*' down", 3))
-        follow(typed("shoal cp --if-absent careful/mine down/mine"))
+        follow(typed("shoal cp --if-absent careful/mine down/mine", 2))
         self.assertEqual(Path("down/mine").read_text(), "down/mine")
 
     def test_an_upload_keeps_its_options(self):
