@@ -36,7 +36,7 @@ install_into() { # ENVIRONMENT ARGUMENT...
 }
 install_into git built/shoal-*.whl
 install_into wheel repaired/shoal-*-py3-none-manylinux*.whl fsspec==2026.9.0 pyarrow==27.0.0 pytest \
-    boto3 pandas==3.1.2 polars==2.2.0 fastexcel==0.22.0 xlsxwriter==3.3.7 zarr==3.1.6
+    boto3 pandas==3.1.2 polars==2.2.0 fastexcel==0.22.0 xlsxwriter==3.3.7 zarr==3.1.6 duckdb==2.0.1 dask==2027.1.0
 install_into system --config-settings wheel.cmake=false ./clone/cli/python
 rm -rf clone built repaired
 ok "the package is built and installed"
@@ -77,6 +77,6 @@ rm -rf 1 2 3 ./*.pid ./*.port
 swarm 1 --arcs 4
 export SHOAL_LIBRARY="$TOOLS/libshoal.so.0"
 wheel/bin/python -X dev -m unittest with_asyncio || fail "the asyncio client"
-wheel/bin/python -m pytest -qs -p no:cacheprovider --basetemp pytest "$top/tests/python/with_fsspec.py" ||
-    fail "the fsspec file system"
+wheel/bin/python -m pytest -qs -p no:cacheprovider --basetemp pytest "$top/tests/python/with_fsspec.py" \
+    "$top/tests/python/with_data_tools.py" || fail "the fsspec file system"
 ok "asyncio and fsspec"

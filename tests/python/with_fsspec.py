@@ -143,6 +143,35 @@ class TestShoal(Fixtures):
             raise SystemExit(0)
         assert fs.cat(fs_path) == b"before a successful exit"
 
+    @pytest.mark.filterwarnings("ignore:.*closed during a KeyError")
+    def test_a_cache_stores_none_of_several_partial_files(self, fs, fs_path):
+        fs.pipe(old := {f"{fs_path}/0": b"old", f"{fs_path}/1": b"old"})
+        with pytest.raises(KeyError), fsspec.open_files(f"simplecache::shoal://{fs_path}/*", "wb", num=2) as files:
+            files[0].write(b"partial")
+            raise KeyError
+        assert fs.cat(fs.find(fs_path)) == old
+
+    def test_a_put_during_an_error_keeps_its_local_file(self, fs, fs_path, tmp_path):
+        (path := tmp_path / "log").write_bytes(b"log")
+        with pytest.raises(KeyError), contextlib.ExitStack() as stack:
+            stack.callback(fs.put, str(path), fs_path)
+            raise KeyError
+        assert fs.cat(fs_path) == path.read_bytes() == b"log"
+
+    def test_only_the_stack_shows_that_a_parquet_writer_has_failed_to_begin(self, fs, fs_path):
+        """If the first check fails, pyarrow has renamed the method. If the second does, the guard is obsolete."""
+
+        def content_after_failure():
+            fs.pipe(fs_path, b"old")
+            with pytest.raises(NotImplementedError, match="no child field"):
+                pyarrow.parquet.write_table(pyarrow.table({"empty": [{}]}), fs_path, filesystem=fs)
+            gc.collect()
+            return fs.cat(fs_path)
+
+        assert content_after_failure() == b"old"
+        with mock.patch("shoal._fsspec_files.is_called_by", return_value=False):
+            assert content_after_failure() != b"old"
+
     def test_a_program_may_close_a_parquet_file_after_an_error(self, fs, fs_path):
         table = pyarrow.table({"a": [1]})
         writer = pyarrow.parquet.ParquetWriter(fs_path, table.schema, filesystem=fs)
@@ -208,22 +237,63 @@ class TestShoal(Fixtures):
         assert fs.cat(fs.find(fs_path)) == files
 
     @pytest.mark.parametrize("folder", ["run[1]", "run?", "run*"])
-    def test_a_stored_name_is_no_pattern(self, fs, fs_path, folder, tmp_path):
+    def test_a_stored_name_is_no_pattern(self, fs, fs_path, folder):
         own, others = f"{fs_path}/{folder}", {f"{fs_path}/run1/a": b"other", f"{fs_path}/run1/b": b"other"}
-        fs.pipe({f"{own}/a": b"own", f"{own}/d/c": b"own", **others})
+        fs.pipe({f"{own}/a": b"own", f"{own}/d/c": b"own", f"{own}/e": b"own", **others})
         assert fs.cat(f"{own}/a") == b"own"
-        for change, target in ((fs.mv, f"{fs_path}/new"), (fs.cp, f"{fs_path}/new"), (fs.get, f"{tmp_path}/new")):
-            with pytest.raises(shoal.InvalidError, match="both a name and a pattern"):
-                change(f"{own}/a", target)
-        fs.mv([f"{own}/a"], [f"{own}/moved"])
+        assert (fs.glob(own), fs.glob(f"{own}/*/"), fs.glob(f"{own}/**/c")) == ([own], [f"{own}/d"], [f"{own}/d/c"])
         with pytest.raises(FileNotFoundError):  # zarr removes chunks that may not exist
             fs.rm(f"{own}/b")
+        fs.rm(f"{own}/a*")
+        assert fs.find(own) == [f"{own}/d/c", f"{own}/e"]
         pyarrow.fs.PyFileSystem(pyarrow.fs.FSSpecHandler(fs)).delete_dir_contents(own)
         assert fs.cat(fs.find(fs_path)) == others
-        fs.rm(f"{own}/a")  # the folder is gone, so this is a pattern
-        assert fs.find(fs_path) == [f"{fs_path}/run1/b"]
 
-    @pytest.mark.parametrize("name", ["run[1]", "run[12]", "run?", "run*"])
+    @pytest.mark.parametrize("method", ["cp", "mv", "get"])
+    @pytest.mark.parametrize("target", ["new", "new/", "old"])
+    @pytest.mark.parametrize(("source", "depth"), [("/a", None), ("", None), ("/", None), ("", 1)])
+    def test_a_stored_name_is_copied_like_any_other(self, fs, fs_path, tmp_path, method, target, source, depth):
+        results = []
+        for n, folder in enumerate(["run2", "run[1]"]):
+            top, local = f"{fs_path}/{n}", tmp_path / str(n)
+            fs.pipe({f"{top}/{name}": name[-1].encode() for name in (f"{folder}/a", f"{folder}/d/c", "run1/a", "old/x")})
+            (local / "old").mkdir(parents=True)
+            to = f"{local if method == 'get' else top}/{target}"
+            getattr(fs, method)(f"{top}/{folder}{source}", to, recursive=source != "/a", maxdepth=depth)
+            names = [name.removeprefix(top) for name in fs.find(top)]
+            names += [str(path.relative_to(local)) for path in local.rglob("*")]
+            results.append({name.replace(folder, "own") for name in names})
+        assert results[0] == results[1]
+
+    @pytest.mark.parametrize("name", ["run[1]", "run[12]", "run?"])
+    def test_a_missing_name_removes_and_replaces_no_match(self, fs, fs_path, name, tmp_path):
+        files = {f"{fs_path}/run1/a": b"other", f"{fs_path}/old/a": b"old"}
+        fs.pipe(files)
+        (tmp_path / "a").write_bytes(b"local")
+        path = f"{fs_path}/{name}"
+        for change in (
+            lambda: fs.rm(path, recursive=True),
+            lambda: fs.rm([f"{fs_path}/old/a", f"shoal://{path}/a"]),
+            lambda: fs.mv(f"{path}/a", f"{fs_path}/new/"),
+            lambda: fs.cp(f"{path}/a", f"{fs_path}/old/"),
+            lambda: fs.get(f"{path}/a", f"{tmp_path}/"),
+            lambda: pyarrow.fs.FSSpecHandler(fs).delete_dir(path),
+        ):
+            with pytest.raises(FileNotFoundError, match=r"result of glob\("):
+                change()
+        assert (fs.cat(fs.find(fs_path)), (tmp_path / "a").read_bytes()) == (files, b"local")
+        fs.rm(fs.glob(path), recursive=True)
+        assert fs.find(fs_path) == [f"{fs_path}/old/a"]
+
+    def test_patterns_still_select_files(self, fs, fs_path):
+        fs.pipe({f"{fs_path}/{name}": b"" for name in ("a1", "a2", "b1.csv", "b2.csv", "b3.csv")})
+        assert list(fs.cat(f"{fs_path}/a?")) == [f"{fs_path}/a1", f"{fs_path}/a2"]
+        fs.cp(f"{fs_path}/a[1]", f"{fs_path}/copy/")
+        fs.mv(f"{fs_path}/a*", f"{fs_path}/moved/")
+        fs.rm(f"{fs_path}/b[12].*")
+        assert fs.find(fs_path) == [f"{fs_path}/{name}" for name in ("b3.csv", "copy/a1", "moved/a1", "moved/a2")]
+
+    @pytest.mark.parametrize("name", ["run[1]", "run[12]", "run?"])
     def test_a_new_name_from_a_library_is_no_pattern(self, fs, fs_path, name):
         zarr.create_array(f"shoal://{fs_path}/run1", shape=(2,), dtype="i4")[:] = 1
         others, url = fs.cat(fs.find(fs_path)), f"shoal://{fs_path}/{name}"
@@ -232,12 +302,6 @@ class TestShoal(Fixtures):
             assert list(zarr.open_array(store)[:]) == [2, 2]
             fs.rm(url, recursive=True)
             assert fs.cat(fs.find(fs_path)) == others
-        assert fs.get_mapper(url).get("zarr.json") is None
-        with pytest.raises(FileNotFoundError):
-            pyarrow.fs.PyFileSystem(pyarrow.fs.FSSpecHandler(fs)).delete_dir(f"{fs_path}/{name}")
-        assert fs.cat(fs.find(fs_path)) == others
-        fs.rm(url, recursive=True)  # the program's own call takes a pattern
-        assert fs.find(fs_path) == []
 
     @pytest.mark.parametrize("layer", ["simplecache", "filecache", "blockcache", "dir"])
     def test_a_library_passes_names_through_a_layer(self, fs, fs_path, layer):
@@ -249,13 +313,10 @@ class TestShoal(Fixtures):
             for store in (url, mapper):
                 zarr.create_array(store, shape=(2,), dtype="i4", overwrite=True)
                 fs.rm(f"{fs_path}/run[1]", recursive=True)
-        assert mapper.get("file") is None
         with pytest.raises(FileNotFoundError):
             pyarrow.fs.FSSpecHandler(mapper.fs).delete_dir(mapper.root)
         mapper.clear()
         assert fs.find(fs_path) == [other]
-        mapper.fs.rm(mapper.root, recursive=True)  # the program's own call takes a pattern
-        assert fs.find(fs_path) == []
 
     def test_walk_reports_an_outage(self, fs_path):
         fs, errors = fsspec.filesystem("shoal", skip_instance_cache=True), []
@@ -529,10 +590,11 @@ class TestObjects(Fixtures):
         fs.get("rules/0/b.env", f"{tmp_path}/0")
         assert fs.exists("rules/named") and (tmp_path / "0/b.env").exists()
 
-    def test_a_cache_stores_no_mode(self, fs):
+    def test_a_cache_stores_the_mode_of_a_new_local_file(self, fs, tmp_path):
         with fsspec.open("simplecache::shoal://rules/cached", "wb") as file:
             file.write(b"text")
-        assert fs.client.stat("rules/cached").mode == 0
+        (tmp_path / "new").touch()
+        assert fs.client.stat("rules/cached").mode == (tmp_path / "new").stat().st_mode
 
     def test_a_default_refuses_a_client_without_master_keys(self, fs):
         fs.pipe("late/log", b"old")

@@ -2,12 +2,13 @@
 
 import asyncio
 import errno
+import glob
 import os
 import posixpath
 import shutil
 import sys
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
@@ -16,13 +17,13 @@ from pathlib import Path
 from typing import Any
 
 import fsspec  # type: ignore[import-not-found, import-untyped, unused-ignore]
+from fsspec.implementations.local import make_path_posix  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from . import _convert, _local
 from ._block_cache import BlockCachedFile
-from ._failed_writes import is_called_by, is_cleanup
+from ._failed_writes import is_cleanup
 from ._fsspec_files import CompressedFile, ReadFile, StagedFile, WriteFile
 from ._fsspec_trees import Pair, select_downloads, select_uploads
-from ._literal_paths import LiteralForLibraries, paths_are_literal
 from ._upload import warn_of_interruption
 from .client import Client, connect
 from .errors import AuthError, DeniedError, ExistsError, InvalidError, NotFoundError
@@ -32,7 +33,6 @@ Entry = dict[str, Any]
 
 RANGES_AT_ONCE = 16
 _FSSPEC_OPTIONS = {"asynchronous", "loop", "use_listings_cache", "listings_expiry_time", "max_paths", "auto_mkdir"}
-_CACHE_WRITERS = ("LocalTempFile.commit", "WriteCachedTransaction.complete", "WholeFileCacheFileSystem.commit_many")
 
 
 def _directory(name: str) -> Entry:
@@ -280,21 +280,53 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     # Patterns
 
-    def _only_resembles_pattern(self, name: str) -> bool:
-        """True if the part up to the last special character is a file or folder, or if a library passed the name."""
-        if not fsspec.core.has_magic(name):
-            return False
-        if paths_are_literal.get():
-            return True
-        while not fsspec.core.has_magic(posixpath.basename(name)):
-            name = posixpath.dirname(name)
-        with suppress(InvalidError, DeniedError):
-            return "/" in name and self.exists(name)
-        return False
+    def _split_pattern(self, path: Any) -> tuple[str, str]:
+        """Splits a path after the last special part that is a stored file or folder. Only the rest can be a pattern."""
+        start = name = self._strip_protocol(path)
+        while fsspec.core.has_magic(start) and "/" in start:
+            with suppress(InvalidError, DeniedError):
+                if fsspec.core.has_magic(posixpath.basename(start)) and self.exists(start):
+                    return start, name[len(start) :]
+            start = posixpath.dirname(start)
+        return "", name
 
-    @LiteralForLibraries
+    def _is_pattern(self, path: Any) -> bool:
+        return bool(fsspec.core.has_magic(self._split_pattern(path)[1]))
+
+    def _only_resembles_pattern(self, path: Any) -> bool:
+        return isinstance(path, str) and fsspec.core.has_magic(path) and not self._is_pattern(path)
+
+    def _doubtful_patterns(self, path: Any) -> list[str]:
+        """The patterns without `*`. Libraries escape nothing, so each may be the name of a file that is yet to come."""
+        rests = {name: self._split_pattern(name)[1] for name in self._names(path)}
+        return [name for name, rest in rests.items() if fsspec.core.has_magic(rest) and "*" not in rest]
+
+    def _refuse_doubtful_patterns(self, path: Any) -> None:
+        """zarr clears the place of a new array with rm("run[1]"). It continues after a FileNotFoundError."""
+        for name in self._doubtful_patterns(path):
+            if matches := self.glob(name):
+                raise NotFoundError(
+                    f"{name}: no such file or folder; to select {matches[0]} and any other matches of this pattern, "
+                    f"pass the result of glob({name!r})"
+                )
+
+    def _refuse_doubtful_replacement(self, path: Any, targets: Iterable[str], is_file: Callable[[str], bool]) -> None:
+        if self._doubtful_patterns(path) and any(map(is_file, targets)):
+            self._refuse_doubtful_patterns(path)
+
+    def _names(self, path: Any) -> list[str]:
+        names: list[str] = self._strip_protocol([path] if isinstance(path, str | os.PathLike) else list(path))
+        return names
+
+    def glob(self, path: str, maxdepth: int | None = None, **options: Any) -> Any:
+        """With a stored folder "run[1]", the pattern "run[1]/*" selects its files, and not those of "run1"."""
+        start, rest = self._split_pattern(path)
+        if start:
+            path = glob.escape(start) + rest + ("/" if path.endswith("/") else "")
+        return super().glob(path, maxdepth, **options)
+
     def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> list[str]:
-        paths = self._strip_protocol([path] if isinstance(path, str | os.PathLike) else list(path))
+        paths = self._names(path)
         found: set[str] = set()
         others = []
         for name in paths:
@@ -308,13 +340,17 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             raise FileNotFoundError(paths)
         return sorted(found)
 
-    def _refuse_ambiguous_source(self, path: Any) -> None:
-        """The base class would choose the targets of a copy as for a pattern."""
-        if not isinstance(path, str):
-            return
-        name = self._strip_protocol(path)
-        if self._only_resembles_pattern(name) and self.glob(name) != [name]:
-            raise InvalidError(f"{name} is both a name and a pattern; give a list of files and a list of their targets")
+    def _pair_as_name(
+        self, source: str, target: Any, recursive: bool, maxdepth: int | None, is_folder: Callable[[str], bool]
+    ) -> tuple[list[str], list[str]]:
+        """Lists the sources and targets of a copy. The base class would choose the targets as for a pattern."""
+        sources = self.expand_path(source, recursive, maxdepth)
+        if not recursive or maxdepth is not None:
+            sources = [name for name in sources if not self.isdir(name)]
+        if not sources:
+            return [], []
+        is_into_folder = isinstance(target, str) and (target.endswith("/") or is_folder(target))
+        return sources, fsspec.utils.other_paths(sources, target, exists=is_into_folder and not source.endswith("/"))
 
     # Content
 
@@ -369,8 +405,6 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         if autocommit and not base:
             return WriteFile(handle, name, change_options(if_absent=if_absent))
         return StagedFile(handle, name, base=base, if_absent=if_absent, autocommit=autocommit)
-
-    cat = LiteralForLibraries(fsspec.AbstractFileSystem.cat)
 
     def cat_file(
         self, path: str, start: int | None = None, end: int | None = None, version: str | None = None, **_: Any
@@ -438,8 +472,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             planned.append((lpath, rpath))
         elif os.path.isdir(lpath):
             self._put_directory(lpath, self._strip_protocol(rpath))
-        elif (error := sys.exception()) and is_cleanup(error) and is_called_by("LocalTempFile.close"):
-            os.remove(lpath)  # The cache would serve its partial file.
+        elif (error := sys.exception()) and is_cleanup(error):  # only a cache uploads when a block fails
+            os.remove(lpath)  # It would serve its partial file.
             warn_of_interruption(self._file_name(rpath), error)
         else:
             callback.set_size(os.path.getsize(lpath))
@@ -452,16 +486,13 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             self.mkdir(name)
 
     def _upload(self, lpath: str, name: str, *, if_absent: bool) -> int:
-        """Returns the size. The mode of a cache's temporary file says nothing about the content."""
-        has_mode = not any(map(is_called_by, _CACHE_WRITERS))
-        with open(lpath, "rb") as source:
-            if not self._intrans:
-                return self.client.upload(lpath if has_mode else source, name, if_absent=if_absent).size
-            with self.open(name, "xb" if if_absent else "wb") as file:
-                if has_mode:
-                    file.attributes = _local.attributes_of(lpath)
-                shutil.copyfileobj(source, file)
-                return int(file.tell())
+        """Returns the size."""
+        if not self._intrans:
+            return self.client.upload(lpath, name, if_absent=if_absent).size
+        with open(lpath, "rb") as source, self.open(name, "xb" if if_absent else "wb") as file:
+            file.attributes = _local.attributes_of(lpath)
+            shutil.copyfileobj(source, file)
+            return int(file.tell())
 
     def get(
         self,
@@ -473,10 +504,15 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         **options: Any,
     ) -> None:
         """Folders and patterns follow the rules of Client.download_tree()."""
-        self._refuse_ambiguous_source(rpath)
         pairs: list[Pair] = []
-        super().get(rpath, lpath, recursive, maxdepth=maxdepth, planned=pairs)
-        is_pattern = isinstance(rpath, str) and fsspec.core.has_magic(rpath)
+        sources, targets = rpath, lpath
+        if self._only_resembles_pattern(rpath):
+            target = os.fspath(lpath) if isinstance(lpath, os.PathLike) else lpath
+            target = make_path_posix(target) if isinstance(target, str) else target
+            sources, targets = self._pair_as_name(rpath, target, recursive, maxdepth, os.path.isdir)
+        super().get(sources, targets, recursive, maxdepth=maxdepth, planned=pairs)
+        self._refuse_doubtful_replacement(rpath, (local for local, _ in pairs), os.path.isfile)
+        is_pattern = isinstance(rpath, str) and self._is_pattern(rpath)
         if not isinstance(lpath, list) and (recursive or is_pattern):
             pairs, options["in_tree"] = select_downloads(self, lpath, pairs), True
         super().get([name for _, name in pairs], [local for local, _ in pairs], callback=callback, **options)
@@ -523,11 +559,14 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         **options: Any,
     ) -> None:
         """Checks all pairs first, because the base class would overwrite a source that it has yet to copy."""
-        self._refuse_ambiguous_source(path1)
         pairs: list[tuple[str, str]] = []
-        super().copy(path1, path2, recursive=recursive, maxdepth=maxdepth, planned=pairs)
+        sources, targets = path1, path2
+        if self._only_resembles_pattern(path1):
+            sources, targets = self._pair_as_name(path1, path2, recursive, maxdepth, self.isdir)
+        super().copy(sources, targets, recursive=recursive, maxdepth=maxdepth, planned=pairs)
+        self._refuse_doubtful_replacement(path1, (target for _, target in pairs), self.isfile)
         _refuse_overlap(pairs, moves="moved_folders" in options)
-        is_tree = bool(pairs) and recursive and isinstance(path1, str) and not fsspec.core.has_magic(path1)
+        is_tree = bool(pairs) and recursive and isinstance(path1, str) and not self._is_pattern(path1)
         if is_tree and maxdepth is not None:
             for source, target in _folders_of(pairs, self._strip_protocol(path1)):
                 self._transfer_folder("shoal_copy", source, target)
@@ -587,7 +626,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **_: Any) -> None:
         """Renames each file. The base class would remove a file that it has copied onto itself."""
         folders: list[str] = []
-        if not recursive and isinstance(path1, str) and not fsspec.core.has_magic(path1) and self.isdir(path1):
+        self._refuse_doubtful_patterns(path1)
+        if not recursive and isinstance(path1, str) and not self._is_pattern(path1) and self.isdir(path1):
             raise _os_error(errno.EISDIR, path1)
         self.copy(path1, path2, recursive=recursive, maxdepth=maxdepth, on_error="raise", moved_folders=folders)
         for folder in reversed(folders):
@@ -604,9 +644,9 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     def rm_file(self, path: str) -> None:
         self.client.remove(self._file_name(path))
 
-    @LiteralForLibraries
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
         """A bucket itself stays; rmdir() removes it."""
+        self._refuse_doubtful_patterns(path)
         names = self.expand_path(path, recursive=recursive, maxdepth=maxdepth)
         if "" in names:
             raise InvalidError("the root cannot be removed; name a bucket")
