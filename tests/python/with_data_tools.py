@@ -56,7 +56,8 @@ class PyArrow(Tool):
     def write(self, path: str, rows: Rows) -> None:
         self.arrow.delete_dir_contents(path, missing_dir_ok=True)
         options = {"partitioning": ["k"], "partitioning_flavor": "hive", "existing_data_behavior": "delete_matching"}
-        pyarrow.dataset.write_dataset(pyarrow.table(frame_of(rows)), path, filesystem=self.fs, format="parquet", **options)
+        table = pyarrow.table(frame_of(rows))
+        pyarrow.dataset.write_dataset(table, path, filesystem=self.fs, format="parquet", **options)
 
     def read(self, path: str) -> Rows:
         table = pyarrow.dataset.dataset(path, filesystem=self.fs, partitioning="hive").to_table()

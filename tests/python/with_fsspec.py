@@ -256,7 +256,7 @@ class TestShoal(Fixtures):
         results = []
         for n, folder in enumerate(["run2", "run[1]"]):
             top, local = f"{fs_path}/{n}", tmp_path / str(n)
-            fs.pipe({f"{top}/{name}": name[-1].encode() for name in (f"{folder}/a", f"{folder}/d/c", "run1/a", "old/x")})
+            fs.pipe({f"{top}/{name}": b"" for name in (f"{folder}/a", f"{folder}/d/c", "run1/a", "old/x")})
             (local / "old").mkdir(parents=True)
             to = f"{local if method == 'get' else top}/{target}"
             getattr(fs, method)(f"{top}/{folder}{source}", to, recursive=source != "/a", maxdepth=depth)
@@ -266,12 +266,13 @@ class TestShoal(Fixtures):
         assert results[0] == results[1]
 
     @pytest.mark.parametrize("name", ["run[1]", "run[12]", "run?"])
-    def test_a_missing_name_removes_and_replaces_no_match(self, fs, fs_path, name, tmp_path):
+    def test_a_missing_name_does_not_stand_for_its_matches(self, fs, fs_path, name, tmp_path):
         files = {f"{fs_path}/run1/a": b"other", f"{fs_path}/old/a": b"old"}
         fs.pipe(files)
         (tmp_path / "a").write_bytes(b"local")
         path = f"{fs_path}/{name}"
-        for change in (
+        for call in (
+            lambda: fs.cat(f"{path}/a"),
             lambda: fs.rm(path, recursive=True),
             lambda: fs.rm([f"{fs_path}/old/a", f"shoal://{path}/a"]),
             lambda: fs.mv(f"{path}/a", f"{fs_path}/new/"),
@@ -280,14 +281,14 @@ class TestShoal(Fixtures):
             lambda: pyarrow.fs.FSSpecHandler(fs).delete_dir(path),
         ):
             with pytest.raises(FileNotFoundError, match=r"result of glob\("):
-                change()
+                call()
         assert (fs.cat(fs.find(fs_path)), (tmp_path / "a").read_bytes()) == (files, b"local")
         fs.rm(fs.glob(path), recursive=True)
         assert fs.find(fs_path) == [f"{fs_path}/old/a"]
 
     def test_patterns_still_select_files(self, fs, fs_path):
         fs.pipe({f"{fs_path}/{name}": b"" for name in ("a1", "a2", "b1.csv", "b2.csv", "b3.csv")})
-        assert list(fs.cat(f"{fs_path}/a?")) == [f"{fs_path}/a1", f"{fs_path}/a2"]
+        assert list(fs.cat(f"{fs_path}/a*")) == fs.glob(f"{fs_path}/a?") == [f"{fs_path}/a1", f"{fs_path}/a2"]
         fs.cp(f"{fs_path}/a[1]", f"{fs_path}/copy/")
         fs.mv(f"{fs_path}/a*", f"{fs_path}/moved/")
         fs.rm(f"{fs_path}/b[12].*")
@@ -302,6 +303,7 @@ class TestShoal(Fixtures):
             assert list(zarr.open_array(store)[:]) == [2, 2]
             fs.rm(url, recursive=True)
             assert fs.cat(fs.find(fs_path)) == others
+        assert fs.get_mapper(url).get("zarr.json") is None
 
     @pytest.mark.parametrize("layer", ["simplecache", "filecache", "blockcache", "dir"])
     def test_a_library_passes_names_through_a_layer(self, fs, fs_path, layer):
@@ -313,6 +315,7 @@ class TestShoal(Fixtures):
             for store in (url, mapper):
                 zarr.create_array(store, shape=(2,), dtype="i4", overwrite=True)
                 fs.rm(f"{fs_path}/run[1]", recursive=True)
+        assert mapper.get("file") is None
         with pytest.raises(FileNotFoundError):
             pyarrow.fs.FSSpecHandler(mapper.fs).delete_dir(mapper.root)
         mapper.clear()

@@ -326,6 +326,9 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         return super().glob(path, maxdepth, **options)
 
     def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> list[str]:
+        """rm() and cat() come here, also from a mapper or a cache. The plan of a copy is checked by its caller."""
+        if "planned" not in options:
+            self._refuse_doubtful_patterns(path)
         paths = self._names(path)
         found: set[str] = set()
         others = []
@@ -473,7 +476,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         elif os.path.isdir(lpath):
             self._put_directory(lpath, self._strip_protocol(rpath))
         elif (error := sys.exception()) and is_cleanup(error):  # only a cache uploads when a block fails
-            os.remove(lpath)  # It would serve its partial file.
+            Path(lpath).unlink(missing_ok=True)  # It would serve its partial file.
             warn_of_interruption(self._file_name(rpath), error)
         else:
             callback.set_size(os.path.getsize(lpath))
@@ -646,7 +649,6 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
         """A bucket itself stays; rmdir() removes it."""
-        self._refuse_doubtful_patterns(path)
         names = self.expand_path(path, recursive=recursive, maxdepth=maxdepth)
         if "" in names:
             raise InvalidError("the root cannot be removed; name a bucket")
