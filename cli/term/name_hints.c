@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <limits.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 
 #include "cli/term/connect.h"
@@ -266,6 +267,9 @@ static bool are_local_siblings(const char *a, const char *b) {
     if (strcmp(a, b) == 0 || a[0] == '.' || names_is_folder(a) != names_is_folder(b)) {
         return false;
     }
+    if (strcmp(a, b) > 0 && strcasecmp(a, b) > 0) {
+        return false; /* A shell sorts its matches. */
+    }
     if (parent_size(a) != parent_size(b) || strncmp(a, b, parent_size(a)) != 0) {
         return false;
     }
@@ -322,16 +326,24 @@ static bool resembles_upload(const char *source, const char *destination) {
     return may_be_local_source(source) && !strchr(source, '/') && strchr(destination, '/');
 }
 
-/* Beside a URL, aws and s5cmd take any other word for a path, and create its directory. Without a URL, only a local
- * directory gives doubt, and the bucket of that name may have other readers than the source. */
-static bool may_be_download(const char *source, const char *destination) {
+/* As in "cp docs/a.txt out/a.txt". */
+static bool resembles_download(const char *source, const char *destination) {
+    return starts_with_local_directory(destination) && !starts_with_local_directory(source);
+}
+
+/* Beside a URL, aws and s5cmd take any other word for a path, and create its directory. Without a URL, the doubt must
+ * be stronger, because a bucket often has a local copy of the same name. */
+static bool may_be_download(const struct cli_args *args, const char *source, const char *destination) {
     if (names_has_scheme(destination)) {
         return false;
     }
     if (names_has_scheme(source) || strcmp(destination, "-") == 0) {
         return true;
     }
-    return starts_with_local_directory(destination) && !starts_with_local_directory(source);
+    if (args->operand_count == 2 && local_type(destination) != S_IFDIR) {
+        return false;
+    }
+    return resembles_download(source, destination);
 }
 
 static bool may_be_upload(const struct cli_args *args, const char *source, const char *destination) {
@@ -366,7 +378,7 @@ int hint_check_copy(struct cli_args *args) {
         if (may_be_upload(args, source, destination)) {
             return refuse_local_or_stored(args, source, "upload", put_verb(source));
         }
-        if (may_be_download(source, destination)) {
+        if (may_be_download(args, source, destination)) {
             return refuse_local_or_stored(args, destination, "download",
                                           cli_given(args, "recursive") ? "get -r" : "get");
         }
@@ -378,19 +390,24 @@ int hint_check_copy(struct cli_args *args) {
 
 bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination) {
     const bool moves = args->command == &command_mv;
+    if (names_has_scheme(destination)) {
+        return false;
+    }
     if (!moves && resembles_upload(source, destination)) {
         cli_warning("the source was the stored %s, not the local one; to upload: %s", SHELL_WORD(source),
                     SHELL_RETRY(args, put_verb(source), source, destination));
         return true;
     }
-    if (cli_given(args, "recursive") || strchr(destination, '/') || !strchr(source, '/')) {
+    const bool is_tree = cli_given(args, "recursive");
+    const bool leaves_bucket = !is_tree && strchr(source, '/') && !strchr(destination, '/');
+    if (!leaves_bucket && !resembles_download(source, destination)) {
         return false;
     }
     if (moves) {
         cli_warning("%s is a stored name, not a local path; 'shoal get' downloads", SHELL_WORD(destination));
     } else {
         cli_warning("%s is a stored name, because a local path starts with ./ in cp; to download: %s",
-                    SHELL_WORD(destination), SHELL_RETRY(args, "get", source, destination));
+                    SHELL_WORD(destination), SHELL_RETRY(args, is_tree ? "get -r" : "get", source, destination));
     }
     return true;
 }
