@@ -116,6 +116,18 @@ int bucket_read_access(struct shoal *shoal, int *ret_access) {
     return rc;
 }
 
+int bucket_require_admin(struct shoal *shoal, const char *action) {
+    int access;
+    TRY(bucket_read_access(shoal, &access));
+    if (access == SHOAL_ACCESS_ADMIN) {
+        return CLI_DONE;
+    }
+    cli_error("%s: permission denied: this needs admin access; log in with a ticket from 'shoal invite --client "
+              "--allow admin'",
+              action);
+    return CLI_FAILED;
+}
+
 static bool exceeds(uint64_t count, uint64_t quota) {
     return quota != 0 && count > quota;
 }

@@ -50,6 +50,8 @@ bool bucket_has_default_storage(const struct bucket_description *bucket);
 
 /* Reads the client's enum shoal_access. */
 int bucket_read_access(struct shoal *shoal, int *ret_access);
+/* For a command that would change something before the node refuses it. `action` starts the error. */
+int bucket_require_admin(struct shoal *shoal, const char *action);
 /* Completes a row of shoal_bucket_list. Release the description also after a failure, here and below. */
 int bucket_describe(struct shoal *shoal, const struct shoal_bucket *listed, int access, struct bucket_description *out);
 /* It is no error if the bucket is missing. A client with a part of it sees no files. */

@@ -18,6 +18,7 @@
 #include "cli/term/health_warning.h"
 #include "cli/term/json.h"
 #include "cli/term/local_args.h"
+#include "cli/bucket/description.h"
 #include "cli/bucket/losses.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
@@ -409,6 +410,7 @@ static bool is_in_node(const struct cli_args *args, const char *path) {
 }
 
 static int write_archive(struct backup_run *b, const struct cli_args *args, const char *path) {
+    TRY(bucket_require_admin(b->shoal, "backup"));
     TRY(blocks_open(&b->archive, path, ARCHIVE_WRITE));
     if (b->archive.is_new) {
         place_note_first_backup(path);

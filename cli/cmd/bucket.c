@@ -629,6 +629,7 @@ static int change_settings(struct bucket_command *c, bool creates) {
     if (!creates) {
         return apply_settings(c, &bucket, false);
     }
+    TRY(bucket_require_admin(c->shoal, "bucket create")); /* A writer could create the record, but not the settings. */
     s3_rules_convert_old(c->shoal);
     TRY(apply_settings(c, &bucket, true));
     (void)s3_grant_sweep_run(c->shoal, c->bucket, S3_SWEEP_BEFORE_USE); /* Otherwise a gateway does it. */

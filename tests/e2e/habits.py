@@ -16,6 +16,7 @@ from pathlib import Path
 
 SHOAL = os.environ["SHOAL"]
 TESTS = Path(__file__).parent.parent
+LOOKUPS = {"entries", "ls_times", "stat", "buckets"}
 
 
 def start(line, output, errors):
@@ -67,7 +68,7 @@ def refusal(line):
     """Returns the error of a line that must leave the swarm unchanged."""
     before = requests()
     error = piped(line, 2)[1]
-    assert set(requests() - before) <= {"list", "stat", "buckets"}, (line, error)
+    assert set(requests() - before) <= LOOKUPS, (line, requests() - before)
     return error
 
 
@@ -147,7 +148,7 @@ class Surprises(InDirectory):
         self.assertEqual(stored("default/beta/README"), "beta/README")
         as_stored("shoal put a.txt b.txt", "b.txt")
         self.assertEqual(stored("b.txt"), "a.txt")
-        for words in "./a.txt b.txt", "a.txt a.txt", "a.txt c.txt", "-r ./alpha down":
+        for words in "./a.txt b.txt", "a.txt a.txt", "a.txt c.txt", "b.txt a.txt":
             self.assertEqual(piped("shoal put " + words)[1], "")
 
     def test_a_put_into_the_current_folder(self):
@@ -174,6 +175,8 @@ class Surprises(InDirectory):
     def test_a_destination_that_could_be_local(self):
         piped("shoal put a.txt hr/ && shoal put b.txt down/a.txt")
         piped("shoal bucket create downloads public=yes")
+        refusal("shoal cp s3://hr/a.txt downloads/")  # aws would create the directory.
+        os.mkdir("downloads")
         for words, path in (
             ("s3://hr/a.txt downloads/", "downloads/a.txt"),
             ("s3://hr/a.txt down/a.txt", "down/a.txt"),
@@ -196,26 +199,28 @@ class Surprises(InDirectory):
         piped("shoal stat downloads/a.txt && shoal cat hr-copy/a.txt pay.txt")
 
     def test_copies_between_stored_names(self):
-        piped("shoal put -r alpha alpha && shoal put a.txt plain/")
+        piped("shoal put -r beta beta && shoal put a.txt plain/")
         for words in (
             "cp plain/a.txt plain2/",
             "cp plain/a.txt shoal://down/",
             "cp s3://plain/a.txt s3://down/b",
             "mv plain2/a.txt s3://plain3/",
-            "cp alpha/x.c alpha/y.c",
-            "cp alpha/x.c down/x.c",
+            "cp beta/y.c beta/z.c",
+            "cp beta/y.c down/y.c",
             "cp -r plain plain4",
             "mv -r s3://plain4 s3://down/plain",
         ):
             self.assertEqual(piped("shoal " + words)[1], "", words)
+        piped("shoal rm -r --now beta")
 
     def test_a_stray_copy(self):
         piped("shoal put a.txt stray/")
         follow(typed("shoal cp stray/a.txt stray.txt").splitlines()[-1])
         piped("shoal stat stray.txt", 3)
         self.assertEqual(typed("shoal undo stray.txt"), "restored 1 file")
-        follow(piped("shoal cp stray/a.txt stray.txt")[1])
-        self.assertEqual(Path("stray.txt").read_text(), "a.txt")
+        for path in "stray.txt", "down/stray":
+            follow(piped(f"shoal cp stray/a.txt {path}")[1])
+            self.assertEqual(Path(path).read_text() + stored(path), "a.txta.txt")
 
     def test_a_missing_slash(self):
         follow(typed("shoal put a.txt slash"))
@@ -314,7 +319,8 @@ class SafeAdvice(InDirectory):
     def test_a_download_keeps_its_condition(self):
         piped("shoal put a.txt careful/mine")
         follow(typed("shoal get --no-clobber 'careful/*' down", 3))
-        follow(typed("shoal cp --if-absent careful/mine down/mine", 2))
+        follow(typed("shoal cp --if-absent careful/mine down/mine"))
+        follow(typed("shoal cp --if-absent s3://careful/mine down/mine", 2))
         self.assertEqual(Path("down/mine").read_text(), "down/mine")
 
     def test_an_upload_keeps_its_options(self):
@@ -568,6 +574,18 @@ class Habits(InDirectory):
         piped("shoal cp . s3://current/ --recursive --only a.txt")
         self.assertEqual(piped("shoal ls -r current/")[0], "current/a.txt\n")
 
+    def test_a_dry_put_needs_no_node(self):
+        self.assertIn("dry/x.c", piped("shoal put -d down -rn alpha dry")[0])
+        piped("shoal put -d down -r alpha dry", 5)
+
+    def test_a_tree_without_the_master_keys_keeps_its_plain_part(self):
+        piped("shoal sse-key add keys first && shoal bucket create keyless sse=default")
+        piped("mkdir alpha/empty && touch alpha/zero && shoal put -r alpha unkeyed")
+        piped("shoal sync --folders unkeyed keyless/a", 1)
+        piped("SHOAL_S3_SSE_KEYS_FILE=keys shoal put alpha/x.c keyless/a/")
+        piped("shoal get -r keyless/a new", 1)
+        self.assertEqual(sorted(os.listdir("new")), ["empty", "zero"])
+
     def test_options_with_another_meaning(self):
         piped("shoal put a.txt meaning/")
         self.assertIn("--no-clobber", typed("shoal get -rn meaning down"))
@@ -714,6 +732,29 @@ class LoginWithPrefix(InDirectory):
             stat = json.loads(piped(f"shoal bucket -s part --json stat {bucket}")[0])
             self.assertEqual((total[0]["size"], stat["size"]), (21, 21))
         self.assertEqual(piped("shoal bucket -s part ls")[0].count(" 21 B "), 2)
+
+    def test_folders_are_copied_and_moved(self):
+        piped("shoal bucket create --encrypt mover-sealed")
+        piped("shoal invite --client --prefix=mover{,-sealed}/ | shoal login --as mover")
+        for bucket in "mover", "mover-sealed":
+            piped(f"shoal put -r alpha {bucket}/a")
+            piped(f"shoal cp -s mover -r {bucket}/a {bucket}/b")
+            piped(f"shoal mv -s mover -r {bucket}/b {bucket}/c")
+            self.assertEqual(stored(f"{bucket}/c/x.c"), "alpha/x.c")
+        for verb in "cp", "mv":
+            error = piped(f"shoal {verb} -s mover -r mover/a forbidden/a", 1)[1]
+            self.assertIn("permission denied", error)
+
+    def test_a_reader_moves_only_what_it_may_change(self):
+        piped("shoal put -r alpha beta sorter/")
+        rights = "--prefix sorter/ --write-prefix=sorter/{beta,done}/"
+        piped(f"shoal invite --client {rights} | shoal login --as sorter")
+        error = piped("shoal mv -s sorter -r sorter/alpha sorter/done/alpha", 1)[1]
+        self.assertIn("'shoal cp -r'", error)
+        self.assertEqual(piped("shoal ls sorter/done/")[0], "")
+        piped("shoal cp -s sorter -r sorter/alpha sorter/done/alpha")
+        piped("shoal mv -s sorter -r sorter/beta sorter/done/beta")
+        piped("shoal cat sorter/done/{alpha/x.c,beta/y.c}")
 
     def test_check_reports_in_order(self):
         write(*(f"many/{i:03}" for i in range(300)))

@@ -450,6 +450,7 @@ static void set_interrupt(struct transfer *t, int fd) {
 int directory_apply(struct transfer *t) {
     struct interrupt interrupt;
     if (t->target_side.root < 0) {
+        TRY(sse_check_readable(t));
         TRY(create_root(t));
     } else if (SYS_HAS_MODES && t->destination.all[0]->is_implied && t->source.all[0]->plan.changes &&
                t->source.all[0]->metadata.mode != 0) {

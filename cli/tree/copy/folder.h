@@ -46,6 +46,11 @@ int remote_records_find_composed(struct transfer *t, const struct tree_entries *
 int sse_compare(struct transfer *t, int root, struct tree_entries *local, const struct tree_entries *stored);
 /* Returns false if the folder that is the target certainly has no such object. */
 bool sse_may_be_replaced(struct transfer *t);
+/* Whether a copy between folders has both subfolders and files, and the target's bucket refuses plain text from this
+ * run. `node_copies`: the content does not pass through this client, which therefore cannot encrypt it. */
+bool sse_may_refuse_files(const struct transfer *t, bool node_copies);
+/* Fails if this client can decrypt none of the files that the plan fetches. Prints errors and returns an exit code. */
+int sse_check_readable(const struct transfer *t);
 
 /* folder_compare.c: sets `hints.is_equal` in a source that is no directory. */
 int folder_compare(struct transfer *t);

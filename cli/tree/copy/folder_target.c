@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/bucket/keys.h"
+#include "cli/lib/shoal_gateway.h"
 #include "cli/tree/plan/file_access.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/copy/folder.h"
@@ -13,6 +14,7 @@
 #include "cli/tree/list/remote_index.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/base/name_escape.h"
 #include "node/system/threads.h"
 
@@ -488,15 +490,59 @@ void folder_storing_free(struct tree_storing *s) {
     free(s);
 }
 
+/* A folder is no plain text, so it would be stored even if the bucket refused all of its files. */
+static void store_entries(struct transfer *t, struct tree_storing *s) {
+    if (!sse_may_refuse_files(t, is_cp_or_mv(t))) {
+        transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, s);
+        return;
+    }
+    transfer_run(t, 1 << ACTION_TRANSFER, store_entry, s);
+    if (t->copied > 0 || t->failed == 0) {
+        transfer_run(t, 1 << ACTION_DIRECTORY, store_entry, s);
+        return;
+    }
+    for (size_t i = 0; i < t->plan.count; i++) {
+        t->plan.actions[i].entry->run.has_failed |= t->plan.actions[i].kind == ACTION_DIRECTORY;
+    }
+}
+
+static bool may_change_some(const struct shoal_client *rights, const char *folder) {
+    for (size_t i = 0; i < rights->write_prefix_count; i++) {
+        if (starts_with(folder, rights->write_prefixes[i]) || starts_with(rights->write_prefixes[i], folder)) {
+            return true;
+        }
+    }
+    return rights->access != SHOAL_ACCESS_READ;
+}
+
+/* mv -r copies the folders first, which needs no right to change the source. */
+static int check_right_to_move(const struct transfer *t) {
+    const struct shoal_client *rights;
+    if (t->options->plan.direction != PLAN_MOVE || !shoal_is_remote(t->source_side.shoal)) {
+        return CLI_DONE;
+    }
+    struct shoal_op *op = shoal_rights(t->source_side.shoal);
+    int exit_code = cli_report(op, shoal_rights_result(op, &rights));
+    if (exit_code == CLI_DONE && !may_change_some(rights, t->from)) {
+        cli_error("mv %s: permission denied: this client may only read that folder; copy it with 'shoal cp -r', or use "
+                  "another login",
+                  t->from);
+        exit_code = CLI_FAILED;
+    }
+    shoal_op_free(op);
+    return exit_code;
+}
+
 int folder_apply(struct transfer *t) {
     bool moves_out_of_fs = false;
+    TRY(check_right_to_move(t));
     if (t->options->plan.direction == PLAN_MOVE && !folder_is_one_bucket(t) && has_acls_or_links(&t->source)) {
         TRY(folder_find_layout(t->source_side.tree, &moves_out_of_fs));
     }
     report_incomplete(t);
     struct tree_storing *s = folder_storing_new(t, tree_file_open, reuse_may_help(t));
     s->moves_out_of_fs = moves_out_of_fs;
-    transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, s);
+    store_entries(t, s);
     folder_storing_free(s);
     if (moves_out_of_fs) {
         transfer_run(t, 1 << ACTION_TRANSFER, remove_copied_link, NULL);

@@ -12,7 +12,8 @@
 #include "node/base/s3_record.h"
 #include "node/system/system.h"
 
-#define PROBE_MS 1000 /* A listing needs all arcs of the bucket, and a put only one. */
+#define PROBE_MS 1000   /* A listing needs all arcs of the bucket, and a put only one. */
+#define SETTING_MS 5000 /* This lookup needs only the arc of the folder's own name. */
 
 struct sse_comparison {
     int root;
@@ -116,4 +117,62 @@ bool sse_may_be_replaced(struct transfer *t) {
         }
     }
     return false;
+}
+
+static bool has_action(const struct tree_plan *plan, enum action_kind kind) {
+    for (size_t i = 0; i < plan->count; i++) {
+        if (plan->actions[i].kind == kind) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sse_may_refuse_files(const struct transfer *t, bool node_copies) {
+    struct shoal *shoal = t->target_side.shoal;
+    int sse = SHOAL_SSE_OFF;
+    if (!t->source_side.tree->swarm || t->is_partial) {
+        return false; /* An upload and a watcher's small pass must not cost another round trip. */
+    }
+    if (!has_action(&t->plan, ACTION_DIRECTORY) || !has_action(&t->plan, ACTION_TRANSFER)) {
+        return false;
+    }
+    if (node_copies ? folder_is_one_bucket(t) : shoal_has_master_keys(shoal)) {
+        return false;
+    }
+    if (t->target_side.tree->swarm->ciphertext || bucket_keys_may_have(t->to)) {
+        return false;
+    }
+    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_key_id(shoal, t->to), SETTING_MS);
+    const int rc = shoal_bucket_sse_result(op, &sse);
+    shoal_op_free(op);
+    return rc == 0 && sse != SHOAL_SSE_OFF;
+}
+
+int sse_check_readable(const struct transfer *t) {
+    const struct tree_side *source = &t->source_side;
+    const struct tree_entry *example = NULL;
+    if (!source->tree->swarm || shoal_has_master_keys(source->shoal)) {
+        return CLI_DONE;
+    }
+    for (size_t i = 0; i < t->plan.count; i++) {
+        const struct plan_action *action = &t->plan.actions[i];
+        if (action->kind != ACTION_TRANSFER) {
+            continue;
+        }
+        if (!action->entry->listed.has_sse) {
+            return CLI_DONE;
+        }
+        example = action->entry;
+    }
+    if (!example) {
+        return CLI_DONE;
+    }
+    const struct shoal_file *file;
+    struct shoal_op *op =
+        shoal_get(source->shoal, example->name, SHOAL_OPTIONS(shoal_get_options, .version = example->version));
+    const int rc = shoal_file_info(op, &file);
+    const int exit_code = cli_report(op, rc == SHOAL_ERR_DENIED ? rc : 0);
+    shoal_op_free(op);
+    return exit_code;
 }
