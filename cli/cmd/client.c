@@ -6,6 +6,7 @@
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/job_findings.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "cli/term/rights_args.h"
@@ -66,12 +67,22 @@ static int show_client(struct shoal *shoal, const char *name, bool json) {
     return CLI_DONE;
 }
 
+/* `change` is the member that reports the command's success. */
+static void review_as_json(struct shoal *shoal, const char *name, const char *change) {
+    struct json_writer writer = json_begin_object(stdout);
+    JSON_PUT(&writer, json_text("name", name), json_bool(change, true));
+    json_open_array(&writer, "jobs");
+    job_findings_review(shoal, name, &writer);
+    json_end(&writer);
+}
+
 static int revoke_client(struct shoal *shoal, const char *name, bool json) {
     TRY(cli_finish(shoal_client_revoke(shoal, name)));
     if (json) {
-        JSON_LINE(stdout, json_text("name", name), json_bool("revoked", true));
+        review_as_json(shoal, name, "revoked");
     } else {
         printf("client %s is revoked; all nodes disconnect it within 5 s\n", name);
+        job_findings_review(shoal, name, NULL);
     }
     sync_machines_note_revoked(shoal);
     return CLI_DONE;
@@ -86,9 +97,10 @@ static int set_client(struct shoal *shoal, const char *name, const struct rights
     }
     rights_note_default_bucket(rights);
     if (json) {
-        JSON_LINE(stdout, json_text("name", name), json_bool("changed", true));
+        review_as_json(shoal, name, "changed");
     } else {
         printf("client %s has its new rights on all nodes within 5 s\n", name);
+        job_findings_review(shoal, name, NULL);
     }
     return CLI_DONE;
 }
@@ -148,7 +160,8 @@ static const struct cli_option options[] = {
      .read = rights_read_write_prefix},
     {"json", 0, NULL,
      "Print {name, access, prefixes, write_prefixes, key, created_by, created, ticket, last_connected, expires}, or an "
-     "array of these for ls. For set, print {name, changed}, and for revoke {name, revoked}.",
+     "array of these for ls. For set, print {name, changed, jobs}, and for revoke {name, revoked, jobs}. Each job is "
+     "{pool, name, stopped, reason}.",
      CLI_NO_FIELD},
     {0}};
 
@@ -167,6 +180,8 @@ const struct cli_command command_client = {
         "transfers. The ticket that it used and the tickets that it created are revoked too. Clients that\n"
         "have already logged in with those tickets remain; 'show' prints each client's creator.\n\n"
         "'set' replaces all rights of a client, which keeps its key, and revokes the same tickets. 'show'\n"
-        "prints when the client was last connected, to within 10 minutes.\n",
+        "prints when the client was last connected, to within 10 minutes.\n\n"
+        "Both stop and list the client's jobs that exceed its rights; 'shoal job adopt' resumes one. They also\n"
+        "list the jobs from release 0.9.0 or earlier that need rights, because those have no known owner.\n",
     .run = client_run,
 };

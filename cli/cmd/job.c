@@ -135,6 +135,21 @@ static int print_result(struct job_command *j, int exit_code) {
     return cli_finish_output();
 }
 
+static void note_expiry(const struct job_command *j) {
+    const struct shoal_client *client;
+    char time[FORMAT_TIME_MAX];
+    if (!j->job->needs_rights || !shoal_is_remote(j->shoal)) {
+        return;
+    }
+    struct shoal_op *op = shoal_whoami(j->shoal);
+    if (shoal_whoami_result(op, &client) == 0 && client->expires_ms != 0) {
+        format_time(client->expires_ms, time);
+        cli_warning("job %s stops when this login expires, at %s; to keep it, let an admin run 'shoal job adopt %s'",
+                    j->name, time, j->name);
+    }
+    shoal_op_free(op);
+}
+
 /* ---- key, ls, show, export, items, logs -------------------------------------------------------------------------- */
 
 static int job_key(struct job_command *j) {
@@ -221,7 +236,7 @@ static int job_logs(struct job_command *j) {
     return job_logs_print(j->shoal, j->view, j->revision, &params);
 }
 
-/* ---- wait, run, restart, stop, move, rm -------------------------------------------------------------------------- */
+/* ---- wait, run, restart, stop, move, adopt, rm ------------------------------------------------------------------- */
 
 static bool has_finished(struct job_command *j) {
     return job_state_is_final(j->job->state);
@@ -301,7 +316,9 @@ static int job_wait(struct job_command *j) {
         exit_code = job_task_exit_code(task);
         job_task_result(task, result);
     }
-    if (exit_code != CLI_DONE) {
+    if (exit_code != CLI_DONE && j->job->disowned) {
+        cli_error("job %s was stopped: %s", j->name, j->job->obstacle);
+    } else if (exit_code != CLI_DONE) {
         cli_error("job %s: %s%s%s; see 'shoal job show %s'", j->name, shoal_job_state_name(state),
                   result[0] != '\0' ? ": " : "", result, j->name);
     }
@@ -428,6 +445,22 @@ static int job_move(struct job_command *j) {
     return cli_finish_output();
 }
 
+static bool is_adopted(struct job_command *j) {
+    return !j->job->disowned;
+}
+
+static int job_adopt(struct job_command *j) {
+    const bool resumes = j->job->disowned;
+    TRY(cli_finish(shoal_job_adopt(j->shoal, j->args.pool, j->name)));
+    TRY(open_view(j, 0));
+    TRY(await(j, is_adopted, "resumed"));
+    if (!j->args.json) {
+        printf("adopted job %s%s\n", j->name, resumes ? "; it resumes" : "");
+    }
+    note_expiry(j);
+    return print_result(j, CLI_DONE);
+}
+
 static int job_rm(struct job_command *j) {
     TRY(cli_finish(shoal_job_remove(j->shoal, j->args.pool, j->name)));
     kept_inputs_warn_if_left(j->shoal, j->job);
@@ -481,6 +514,10 @@ static int report_added(struct job_command *j, const struct shoal_submission *su
                next_ms != 0 ? next : "");
         (void)fflush(stdout);
     }
+    if (!submission->unchanged) {
+        job_print_input_notes(&j->args.spec);
+    }
+    note_expiry(j);
     if (j->job->obstacle) {
         cli_warning("job %s cannot start until an agent fits: %s", j->name, j->job->obstacle);
     }
@@ -603,6 +640,7 @@ static const struct job_verb {
     {"restart", job_restart, "pool json key wait", true, true},
     {"stop", job_stop, "pool json wait", true, true},
     {"move", job_move, "pool json wait task to", true, true},
+    {"adopt", job_adopt, "pool json", true, true},
     {"rm", job_rm, "pool json", true, true},
 };
 
@@ -622,7 +660,7 @@ static const struct job_verb *read_arguments(struct job_command *j) {
     }
     if (!verb) {
         (void)cli_refuse(cli, "job: expected key, add, apply, export, ls, show, items, logs, wait, run, restart, "
-                              "stop, move or rm");
+                              "stop, move, adopt or rm");
         return NULL;
     }
 
@@ -693,6 +731,8 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct job_command, args.spec.zone)},
     {"allow-run", 0, NULL, "Let every client that may write the pool run or restart the job.",
      CLI_FIELD(submit_read_setting, struct submit_list, struct job_command, args.settings)},
+    {"pin", 0, "NAME[@VERSION]", "Fetch NAME as --in does, but always with its present content, or that of VERSION.",
+     CLI_FIELD(submit_read_setting, struct submit_list, struct job_command, args.settings)},
     {CLI_INCLUDE(submit_options, struct job_command, args)},
     {"all", 0, NULL, "List the finished jobs of 'shoal run' too.", CLI_NO_FIELD},
     {"metrics", 0, NULL, "List the jobs as metrics, in the text format of Prometheus.", CLI_NO_FIELD},
@@ -713,7 +753,7 @@ const struct cli_command command_job = {
                 "  shoal job [-d DIR] [--json] add NAME --cron SCHEDULE [--time-zone ZONE] [OPTION...] -- COMMAND...\n"
                 "  shoal job [-d DIR] [--json] apply FILE [--wait TIME]\n"
                 "  shoal job [-d DIR] [--json] ls [--all|--metrics]\n"
-                "  shoal job [-d DIR] [--json] show|items|export|rm NAME\n"
+                "  shoal job [-d DIR] [--json] show|items|export|adopt|rm NAME\n"
                 "  shoal job [-d DIR] [--json] logs NAME [-f] [--task N]\n"
                 "  shoal job [-d DIR] [--json] wait|run|restart|stop NAME [--wait TIME]\n"
                 "  shoal job [-d DIR] [--json] move NAME [--task N] [--to AGENT] [--wait TIME]\n",
@@ -723,6 +763,10 @@ const struct cli_command command_job = {
         "'add' with the name of an existing job replaces all its options and resumes it. A service is updated\n"
         "one instance at a time, and rolled back if a new one ends. With --port, service discovery lists it\n"
         "under NAME. 'export' prints a job as JSON, and 'apply' adds such a file, or standard input for -.\n\n"
+        "Each run of a schedule reads the versions that its inputs have at the run's start. An input that is\n"
+        "the job's program, or is given with --pin, keeps its content until the job is added again.\n\n"
+        "A job stops if its inputs, outputs, grants or service name exceed the present rights of the client\n"
+        "that has submitted it. 'adopt' puts your rights in their place, and resumes a job that has stopped so.\n\n"
         "'show' lists the tasks, and the reason of each agent that cannot take one. 'wait' returns when a\n"
         "service is ready and up to date, when a batch has finished, or after the next run of a periodic job;\n"
         "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n\n"

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/lib/shoal_jobs.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/json.h"
@@ -12,6 +13,7 @@
 #include "crypto/errors.h"
 
 #define NAMES_SIZE 512
+#define JOBS_TIMEOUT_MS 5000
 
 struct login_request {
     const char *name, *peer;
@@ -208,14 +210,31 @@ const struct cli_command command_login = {
     .manages_logins = true,
 };
 
+static void warn_of_jobs(struct shoal_op *review) {
+    const struct shoal_job_finding *job;
+    while (shoal_job_finding_next(review, &job) == 0) {
+        if (job->kind == SHOAL_BATCH) {
+            cli_warning("job %s of pool %s stops with this login", job->name, job->pool);
+        } else {
+            cli_warning(
+                "job %s of pool %s stops with this login; an admin resumes it with 'shoal job adopt %s --pool %s'",
+                job->name, job->pool, job->name, job->pool);
+        }
+    }
+}
+
 static int log_out(const char *login) {
     struct shoal *shoal;
     TRY(open_login(login, NULL, &shoal));
+    /* The jobs must be found first. A client that cannot list them is logged out all the same. */
+    struct shoal_op *review = shoal_op_set_timeout(shoal_job_review(shoal, NULL), JOBS_TIMEOUT_MS);
+    (void)shoal_wait(review);
     int rc = shoal_logout(shoal);
     if (rc != 0) {
         cli_error("logout: %s; --forget removes the login without revoking its key", shoal_error());
     } else {
         puts("logged out; the key is revoked");
+        warn_of_jobs(review);
     }
     shoal_close(shoal);
     return cli_exit_of(rc);

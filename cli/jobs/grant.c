@@ -3,13 +3,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/tree/disk/safe_path.h"
 #include "crypto/check.h"
+#include "crypto/digest.h"
+#include "node/base/job_grant.h"
 #include "node/system/entropy.h"
 
 #define CLIENT_RECORD "client" /* a symbolic link, because that is written atomically */
@@ -69,13 +70,15 @@ static bool record_client(const struct workspace *workspace, const char *name) {
     return fsync(workspace->site->attempts_fd) == 0;
 }
 
-bool grant_issue(struct shoal *shoal, const struct workspace *workspace, const struct shoal_job_spec *spec,
+bool grant_issue(struct shoal *shoal, const struct workspace *workspace, const struct shoal_attempt *attempt,
                  const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
+    const struct shoal_job_spec *spec = attempt->spec;
     char name[CLIENT_NAME_SIZE];
     const char *ticket;
-    uint64_t unique;
-    entropy_fill(&unique, sizeof(unique));
-    (void)snprintf(name, sizeof(name), "job.%.26s.%016" PRIx64, spec->name, unique);
+    uint8_t unique[JOB_GRANT_RANDOM_SIZE];
+    entropy_fill(unique, sizeof(unique));
+    job_grant_prefix(spec->name, attempt->job_files, name);
+    hex_encode(unique, sizeof(unique), name + strlen(name));
     if (!record_client(workspace, name)) {
         return job_fail(message, "cannot write to %s: %s", workspace->path, strerror(errno));
     }

@@ -6,7 +6,7 @@
 #include "cli/jobs/launch.h"
 
 /* Creates the client, and writes its credentials for the job. Returns false with a message. */
-bool grant_issue(struct shoal *shoal, const struct workspace *workspace, const struct shoal_job_spec *spec,
+bool grant_issue(struct shoal *shoal, const struct workspace *workspace, const struct shoal_attempt *attempt,
                  const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]);
 /* Revokes the workspace's client, if it has one. Returns false if that must be retried. */
 bool grant_revoke(struct shoal *shoal, const struct workspace *workspace);

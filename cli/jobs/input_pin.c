@@ -119,6 +119,14 @@ bool input_escaped_name(const char *name, char out[SHOAL_NAME_MAX + 1]) {
     return !name_is_plain(name) && name_escape(name, out, SHOAL_NAME_MAX + 1);
 }
 
+bool input_follows(const struct shoal_job_spec *spec, size_t index) {
+    static const struct shoal_job_pin unpinned;
+    if (spec->kind != SHOAL_PERIODIC) {
+        return false;
+    }
+    return !spec->pins || memcmp(&spec->pins[index], &unpinned, sizeof(unpinned)) == 0;
+}
+
 /* ---- directories ------------------------------------------------------------------------------------------------- */
 
 bool input_is_directory(const char *name) {
@@ -129,18 +137,18 @@ static int compare_members(const void *a, const void *b) {
     return strcmp(((const struct input_member *)a)->name, ((const struct input_member *)b)->name);
 }
 
-static void add_member(struct input_listing *l, const char *directory, const char *path,
-                       const struct shoal_file *file) {
+static void add_member(struct input_listing *l, const char *directory, const struct shoal_input_file *file) {
     /* Grow the array whenever the count is one below a power of two, so that no capacity has to be kept. */
     if ((l->count & (l->count + 1)) == 0) {
         l->members = reallocarray(l->members, 2 * l->count + 2, sizeof(*l->members));
     }
     CHECK(l->members);
     struct input_member *member = &l->members[l->count++];
-    *member = (struct input_member){.mode = file->attributes.mode & (S_IFMT | ACCESSPERMS),
+    *member = (struct input_member){.mode = file->mode & (S_IFMT | ACCESSPERMS),
                                     .size = file->size,
-                                    .mtime_ns = file->attributes.mtime_ns};
-    CHECK(asprintf(&member->name, "%s%s", directory, path) >= 0);
+                                    .mtime_ns = file->mtime_ns,
+                                    .version = file->version};
+    CHECK(asprintf(&member->name, "%s%s", directory, file->path) >= 0);
     member->path = member->name + strlen(directory);
 }
 
@@ -155,7 +163,11 @@ int input_list(struct shoal *shoal, const char *directory, struct input_listing 
     *out = (struct input_listing){0};
     while ((rc = shoal_file_next(op, &file)) == 0) {
         if (strlen(file->key) > key_size) {
-            add_member(out, directory, file->key + key_size, file);
+            const struct shoal_input_file current = {.path = file->key + key_size,
+                                                     .mode = file->attributes.mode,
+                                                     .size = file->size,
+                                                     .mtime_ns = file->attributes.mtime_ns};
+            add_member(out, directory, &current);
             has_files |= !input_is_directory(file->key);
         }
     }
@@ -168,6 +180,26 @@ int input_list(struct shoal *shoal, const char *directory, struct input_listing 
         (void)snprintf(error, INPUT_ERROR_SIZE, "the directory %s has no files in the swarm", directory);
         return SHOAL_ERR_NOT_FOUND;
     }
+    qsort(out->members, out->count, sizeof(*out->members), compare_members);
+    return 0;
+}
+
+int input_list_for_run(struct shoal *shoal, const struct shoal_attempt *attempt, const char *name,
+                       struct input_listing *out, char error[INPUT_ERROR_SIZE]) {
+    struct shoal_op *op = shoal_attempt_input(shoal, attempt, name);
+    const struct shoal_input_file *file;
+    int rc;
+
+    *out = (struct input_listing){0};
+    while ((rc = shoal_input_file_next(op, &file)) == 0) {
+        add_member(out, name, file);
+    }
+    (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
+    shoal_op_free(op);
+    if (rc < 0) {
+        return rc;
+    }
+    CHECK(out->members);
     qsort(out->members, out->count, sizeof(*out->members), compare_members);
     return 0;
 }

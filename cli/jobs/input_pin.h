@@ -29,6 +29,9 @@ bool input_escaped_name(const char *name, char out[SHOAL_NAME_MAX + 1]);
 /* An input or an output whose name ends with a slash stands for all files below it. */
 bool input_is_directory(const char *name);
 
+/* Whether each run of the job reads the versions that this input has at the run's start. */
+bool input_follows(const struct shoal_job_spec *spec, size_t index);
+
 /* The names below a stored directory, in order. */
 struct input_listing {
     struct input_member {
@@ -36,12 +39,16 @@ struct input_listing {
         const char *path; /* the part of the name below the directory */
         uint32_t mode;    /* its type and permissions, or 0 */
         uint64_t size, mtime_ns;
-        struct shoal_digest digest; /* of a file or link, once it has been read or pinned */
+        struct shoal_version version; /* all zeros: the current one */
+        struct shoal_digest digest;   /* of a file or link, once it has been read or pinned */
     } * members;
     size_t count;
 };
 /* The error is SHOAL_ERR_NOT_FOUND if it has no files. Release the listing in any case. */
 int input_list(struct shoal *shoal, const char *directory, struct input_listing *out, char error[INPUT_ERROR_SIZE]);
+/* The same for an input that follows its name, as of the start of the attempt's run. A file is its own only member. */
+int input_list_for_run(struct shoal *shoal, const struct shoal_attempt *attempt, const char *name,
+                       struct input_listing *out, char error[INPUT_ERROR_SIZE]);
 void input_listing_release(struct input_listing *l);
 /* Sets the digests of the members. */
 int input_listing_stat(struct input_listing *l, struct shoal *shoal, char error[INPUT_ERROR_SIZE]);

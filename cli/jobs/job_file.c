@@ -13,10 +13,10 @@
 #define WORD_SIZE 40
 
 /* The options that a file may set. Those of the connection and the key are not among them. */
-static const char *const option_names[] = {"count",     "check",  "check-every", "min-healthy", "exclusive", "cron",
-                                           "time-zone", "on",     "in",          "out",         "env",       "tries",
-                                           "cpus",      "memory", "pids",        "timeout",     "signal",    "grace",
-                                           "movable",   "port",   "grant",       "sandbox",     "allow-run", NULL};
+static const char *const option_names[] = {
+    "count",   "check", "check-every", "min-healthy", "exclusive", "cron", "time-zone", "on",     "in",
+    "out",     "env",   "tries",       "cpus",        "memory",    "pids", "timeout",   "signal", "grace",
+    "movable", "port",  "grant",       "sandbox",     "allow-run", "pin",  NULL};
 
 static bool is_flag(const char *name) {
     return strcmp(name, "exclusive") == 0 || strcmp(name, "movable") == 0 || strcmp(name, "sandbox") == 0 ||

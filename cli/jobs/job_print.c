@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cli/jobs/input_pin.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "crypto/digest.h"
@@ -175,6 +176,19 @@ bool job_print_obstacles(struct shoal_op *view, const char *name) {
     return true;
 }
 
+/* Writes the inputs that follow their names, or else the pinned ones, and a NULL. */
+static shoal_strings select_inputs(const struct shoal_job_spec *spec, bool follows,
+                                   const char *out[SHOAL_JOB_FILES_MAX + 1]) {
+    size_t count = 0;
+    for (size_t i = 0; spec->inputs && spec->inputs[i]; i++) {
+        if (input_follows(spec, i) == follows) {
+            out[count++] = spec->inputs[i];
+        }
+    }
+    out[count] = NULL;
+    return out;
+}
+
 /* ---- JSON -------------------------------------------------------------------------------------------------------- */
 
 static struct json_member optional_text(const char *key, const char *text) {
@@ -197,7 +211,8 @@ void job_print_members(struct json_writer *writer, const struct shoal_job_info *
                     json_big_uint("failed", job->failed), json_big_uint("lost", job->lost),
                     json_big_uint("stopped", job->stopped));
 
-    JSON_PUT(writer, optional_text("obstacle", job->obstacle));
+    JSON_PUT(writer, optional_text("obstacle", job->obstacle), optional_text("owner", job->owner),
+             json_bool("disowned", job->disowned));
     if (spec->kind == SHOAL_SERVICE) {
         JSON_PUT(writer, json_bool("updating", job->updating), json_bool("rolled_back", job->rolled_back),
                  optional_text("update_failure", job->update_failure));
@@ -236,6 +251,7 @@ void job_print_detail_members(struct json_writer *writer, struct shoal_op *view,
     const struct shoal_job_spec *spec = job->spec;
     const struct shoal_task_info *task;
     const struct shoal_agent_info *agent;
+    const char *pinned[SHOAL_JOB_FILES_MAX + 1];
     job_print_members(writer, job);
     print_history_members(writer, view, job);
     JSON_PUT(writer, json_hex("key", job->key.bytes, sizeof(job->key.bytes)), optional_time("expires", job->expires_ms),
@@ -244,7 +260,8 @@ void job_print_detail_members(struct json_writer *writer, struct shoal_op *view,
              json_texts("settings", spec->settings, SIZE_MAX), json_decimal("cpus", spec->cpu_milli / MILLI_PER_CPU),
              json_big_uint("memory", spec->memory_bytes), json_big_uint("tries", spec->tries),
              json_big_uint("grace_ms", spec->grace_ms), json_bool("movable", spec->movable),
-             json_bool("exclusive", spec->exclusive));
+             json_bool("exclusive", spec->exclusive),
+             json_texts("pinned", select_inputs(spec, false, pinned), SIZE_MAX));
 
     json_set_gap(writer, JSON_ONE_PER_LINE);
     json_open_array(writer, "tasks");
@@ -361,9 +378,14 @@ static void append_problems(struct shoal_op *view, const struct shoal_job_info *
     if (job->outdated > 0 && job->spec->kind == SHOAL_SERVICE) {
         (void)snprintf(outdated, sizeof(outdated), ", %" PRIu64 " outdated", job->outdated);
     }
-    const bool is_blocked = job->obstacle && job->spec->kind != SHOAL_BATCH;
+    const char *obstacle = "";
+    if (job->disowned) {
+        obstacle = ", its owner lacks rights";
+    } else if (job->obstacle && job->spec->kind != SHOAL_BATCH) {
+        obstacle = ", no agent fits";
+    }
     (void)snprintf(out + used, size - used, "%s%s%s%s", outdated, update_note(job), history_note(job, &history),
-                   is_blocked ? ", no agent fits" : "");
+                   obstacle);
 }
 
 /* Every 'shoal run' leaves a finished batch behind, and these would fill the list. */
@@ -468,6 +490,7 @@ static void print_state(struct shoal_op *view, const struct shoal_job_info *job)
 static void print_specification(const struct shoal_job_info *job) {
     const struct shoal_job_spec *spec = job->spec;
     const bool has_zone = spec->zone && spec->zone[0] != '\0';
+    const char *pinned[SHOAL_JOB_FILES_MAX + 1];
     char time[FORMAT_TIME_MAX], memory[FORMAT_SIZE_MAX], key[HEX_SIZE(sizeof(job->key.bytes))];
 
     print_field("command:", spec->command);
@@ -478,6 +501,9 @@ static void print_specification(const struct shoal_job_info *job) {
     print_field("on:", spec->selector);
     print_field("environment:", spec->environment);
     print_field("inputs:", spec->inputs);
+    if (spec->kind == SHOAL_PERIODIC) {
+        print_field("pinned:", select_inputs(spec, false, pinned));
+    }
     print_field("outputs:", spec->outputs);
     print_field("settings:", spec->settings);
 
@@ -491,6 +517,19 @@ static void print_specification(const struct shoal_job_info *job) {
     format_time(job->submitted_ms, time);
     hex_encode(job->key.bytes, sizeof(job->key.bytes), key);
     printf("submitted:   %s, generation %" PRIu64 "\nkey:         %s\n", time, job->generation, key);
+    if (job->owner) {
+        print_note("owner:", "", job->owner[0] != '\0' ? job->owner : "a local client of a node");
+    }
+}
+
+void job_print_input_notes(const struct shoal_job_spec *spec) {
+    for (size_t i = 0; spec->kind == SHOAL_PERIODIC && spec->inputs && spec->inputs[i]; i++) {
+        if (input_follows(spec, i)) {
+            cli_note("each run reads the newest %s; if that is code, give it with --pin", spec->inputs[i]);
+        } else {
+            cli_note("%s is pinned; add the job again to use a later version", spec->inputs[i]);
+        }
+    }
 }
 
 static const char *task_state_name(const struct shoal_task_info *task) {

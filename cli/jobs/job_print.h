@@ -42,4 +42,7 @@ struct job_history job_history(struct shoal_op *view, const struct shoal_job_inf
 int job_task_exit_code(const struct shoal_task_info *task);
 int job_exit_code(const struct shoal_job_info *job);
 
+/* Notes for each input of a schedule whether it follows its name. */
+void job_print_input_notes(const struct shoal_job_spec *spec);
+
 #endif

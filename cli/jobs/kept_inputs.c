@@ -73,6 +73,22 @@ static void prune(const struct kept_inputs *k, struct shoal *shoal, const char *
     shoal_op_free(list);
 }
 
+static bool has_pinned_content(struct shoal *shoal, const char *name, const struct shoal_job_pin *pin) {
+    char error[INPUT_ERROR_SIZE];
+    struct shoal_job_pin current = {0};
+    struct shoal_op *stat = shoal_stat(shoal, name, NULL);
+    const struct shoal_file *file;
+    bool matches = false;
+    if (shoal_file_info(stat, &file) == 0) {
+        matches = memcmp(&file->version, &pin->version, sizeof(pin->version)) == 0;
+    }
+    if (!matches && input_pin_stat(shoal, name, stat, &current, error) == 0) {
+        matches = memcmp(&current.digest, &pin->digest, sizeof(pin->digest)) == 0;
+    }
+    shoal_op_free(stat);
+    return matches;
+}
+
 static int copy_input(struct shoal *shoal, const char *name, const char *to, char error[INPUT_ERROR_SIZE]) {
     struct input_listing listing;
     if (!input_is_directory(name)) {
@@ -86,6 +102,23 @@ static int copy_input(struct shoal *shoal, const char *name, const char *to, cha
     return rc;
 }
 
+/* Only pieces can name an old version. They cannot be encrypted ones, so a current version is copied instead. */
+static int copy_pinned(struct shoal *shoal, const char *name, const struct shoal_job_pin *pin, const char *to,
+                       char error[INPUT_ERROR_SIZE]) {
+    if (input_is_directory(name) || has_pinned_content(shoal, name, pin)) {
+        return copy_input(shoal, name, to, error);
+    }
+    if (!input_is_allowed(name, error)) {
+        return SHOAL_ERR_INVALID;
+    }
+    const struct shoal_piece whole = {.name = name, .version = pin->version, .length = SHOAL_TO_END};
+    struct shoal_op *op = shoal_compose_pieces(shoal, to, &whole, 1, NULL);
+    const int rc = shoal_wait(op);
+    (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
+    shoal_op_free(op);
+    return rc;
+}
+
 /* A copy gets the short name only if the other one is too long. */
 static int keep_input(struct shoal *shoal, const char *name, const char *files, const struct shoal_job_pin *pin,
                       char error[INPUT_ERROR_SIZE]) {
@@ -94,9 +127,9 @@ static int keep_input(struct shoal *shoal, const char *name, const char *files, 
         (void)snprintf(error, INPUT_ERROR_SIZE, "its bucket is encrypted");
         return SHOAL_ERR_ENCRYPTED;
     }
-    const int rc = copy_input(shoal, name, copies.name, error);
+    const int rc = copy_pinned(shoal, name, pin, copies.name, error);
     if (rc == SHOAL_ERR_TOO_LARGE || rc == SHOAL_ERR_INVALID) {
-        return copy_input(shoal, name, copies.short_name, error);
+        return copy_pinned(shoal, name, pin, copies.short_name, error);
     }
     return rc;
 }
@@ -107,6 +140,9 @@ void kept_inputs_store(const struct kept_inputs *k, struct shoal *shoal, const s
     for (; spec->inputs && spec->inputs[count]; count++) {
         const char *name = spec->inputs[count];
         char escaped[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
+        if (input_follows(spec, count)) {
+            continue;
+        }
         int rc = keep_input(shoal, name, submission->files, &spec->pins[count], error);
         if (rc == SHOAL_ERR_NOT_FOUND && input_escaped_name(name, escaped)) {
             rc = keep_input(shoal, escaped, submission->files, &spec->pins[count], error);

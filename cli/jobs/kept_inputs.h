@@ -1,5 +1,5 @@
-/* A service or a periodic job outlives the old versions of its inputs, so 'shoal job add' copies them to the job's own
- * files. A copy transfers no content, has the rights of its source, and is removed with the job. */
+/* A service or a periodic job outlives the old versions of its pinned inputs, so 'shoal job add' copies them to the
+ * job's own files. A copy transfers no content, has the rights of its source, and is removed with the job. */
 #ifndef SHOAL_CLI_JOBS_KEPT_INPUTS_H
 #define SHOAL_CLI_JOBS_KEPT_INPUTS_H
 

@@ -113,7 +113,9 @@ static void print_summary(struct run_monitor *m, const struct shoal_job_info *jo
     const bool several = m->p.list || m->p.args->spec.all;
 
     m->outcome.exit_code = job_exit_code(job);
-    if (job->state == SHOAL_STATE_STOPPED && !m->stopping) {
+    if (job->disowned) {
+        cli_error("job %s was stopped: %s", m->name, job->obstacle);
+    } else if (job->state == SHOAL_STATE_STOPPED && !m->stopping) {
         cli_error("job %s was stopped, by 'shoal job stop' or because this command had lost the swarm", m->name);
     } else if (several && job->state != SHOAL_STATE_SUCCEEDED) {
         cli_error("%" PRIu64 " of %" PRIu64 " tasks succeeded, %" PRIu64 " failed and %" PRIu64

@@ -141,7 +141,7 @@ static bool prepare_launch(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     if (r->settings.grant_count == 0) {
         return true;
     }
-    return grant_issue(r->shoal, &r->workspace, r->spec, &r->settings, message);
+    return grant_issue(r->shoal, &r->workspace, r->attempt, &r->settings, message);
 }
 
 /* Sets up the workspace, the inputs and the credentials. A stop interrupts the downloads. After a failure, `permanent`

@@ -165,6 +165,11 @@ static const char *set_allow_run(struct job_settings *s, const char *value) {
     return strcmp(value, "yes") == 0 ? NULL : "expected yes";
 }
 
+static const char *set_pin(struct job_settings *s, const char *value) {
+    job_settings_need(s, JOBS_FEATURE_0_10);
+    return value[0] != '\0' ? NULL : "expected the name of an input";
+}
+
 static const char *set_template(struct job_settings *s, const char *value) {
     s->is_template = true;
     return set_flag(s, value);
@@ -192,7 +197,8 @@ static bool apply(struct job_settings *s, const char *setting, char error[JOB_SE
                 {"jobs", set_jobs},
                 {"halt", set_flag},
                 {"template", set_template},
-                {"allow-run", set_allow_run}};
+                {"allow-run", set_allow_run},
+                {"pin", set_pin}};
 
     const size_t size = strcspn(setting, "=");
     const char *value = setting[size] == '=' ? setting + size + 1 : "";

@@ -14,17 +14,19 @@
  *     halt=yes            The first failed task stops the job.
  *     template=yes        The job has all placeholders of node/base/placeholder.h.
  *     allow-run=yes       Any client of the pool may run or restart the job.
+ *     pin=NAME[@VERSION]  The submitter's record of an input that it was asked to pin. Repeatable.
  *     stdin=NONCE         Pass on standard input; see stdin_stream.h. */
 #ifndef SHOAL_JOB_SETTINGS_H
 #define SHOAL_JOB_SETTINGS_H
 
 #include "cli/lib/shoal_jobs.h"
+#include "node/base/job_feature.h"
 
 #define JOB_PORTS_MAX 16
 #define JOB_PORT_NAME_MAX 32
 #define JOB_GRANTS_MAX 16
 #define JOB_CHECK_MAX 1024
-#define JOB_NEEDS_MAX 7
+#define JOB_NEEDS_MAX 8
 #define JOB_SETTINGS_ERROR_SIZE 201
 
 /* The features that agents offer and jobs need. */

@@ -6,9 +6,11 @@
 #include <string.h>
 
 #include "cli/term/name_args.h"
+#include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/minmax.h"
+#include "crypto/prefix.h"
 #include "node/base/codec.h"
 
 #define TRIES_MAX 1000
@@ -147,6 +149,54 @@ const struct cli_option submit_options[] = {
      CLI_TEXT(struct submit_args, key_path)},
     {0}};
 
+/* Splits the setting pin=NAME[@VERSION]. Returns false for any other setting. */
+static bool parse_pin(const char *setting, char name[SHOAL_NAME_MAX + 2], struct shoal_version *ret_version) {
+    if (!starts_with(setting, "pin=")) {
+        return false;
+    }
+    const char *value = names_without_scheme(setting + strlen("pin="));
+    const char *at = strrchr(value, '@');
+    size_t size = strlen(value);
+    if (at && at > value && at[-1] != '/' && parse_version(at + 1, ret_version->bytes) == 0) {
+        size = (size_t)(at - value);
+    } else {
+        *ret_version = (struct shoal_version){0};
+    }
+    (void)snprintf(name, SHOAL_NAME_MAX + 2, "%.*s", (int)size, value);
+    return true;
+}
+
+bool submit_args_pins(const struct submit_args *a, const char *input, struct shoal_version *ret_version) {
+    char name[SHOAL_NAME_MAX + 2];
+    for (size_t i = 0; i < a->settings.count; i++) {
+        if (parse_pin(a->settings.items[i], name, ret_version) && strcmp(name, input) == 0) {
+            return true;
+        }
+    }
+    *ret_version = (struct shoal_version){0};
+    return false;
+}
+
+static bool has_input(const struct submit_args *a, const char *name) {
+    for (size_t i = 0; i < a->inputs.count; i++) {
+        if (strcmp(a->inputs.items[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An exported job has each of them as an input already, and so keeps its order. */
+static void add_pinned_inputs(struct submit_args *a) {
+    char name[SHOAL_NAME_MAX + 2];
+    struct shoal_version version;
+    for (size_t i = 0; i < a->settings.count; i++) {
+        if (parse_pin(a->settings.items[i], name, &version) && !has_input(a, name)) {
+            submit_list_add(&a->inputs, name, NULL);
+        }
+    }
+}
+
 static int check_text(struct submit_args *a, shoal_strings list) {
     for (; list && *list; list++) {
         if (!cbor_is_text((const uint8_t *)*list, strlen(*list))) {
@@ -168,6 +218,7 @@ int submit_args_finish(struct submit_args *a, int operand_count) {
                           before_dashes > operand_count ? "many" : "few");
     }
 
+    add_pinned_inputs(a);
     a->spec.command = (shoal_strings)a->cli->operands + operand_count;
     a->spec.selector = (shoal_strings)a->selector.items;
     a->spec.environment = (shoal_strings)a->environment.items;

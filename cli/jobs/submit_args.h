@@ -33,6 +33,8 @@ cli_reader submit_read_setting;
 void submit_args_init(struct submit_args *a, struct cli_args *cli);
 void submit_args_release(struct submit_args *a);
 void submit_args_add_setting(struct submit_args *a, const char *name, const char *value);
+/* Whether --pin names this input. *ret_version is then the version that it gives, or zeros. */
+bool submit_args_pins(const struct submit_args *a, const char *input, struct shoal_version *ret_version);
 /* Completes and checks the specification. `operand_count` operands must precede the "--". */
 int submit_args_finish(struct submit_args *a, int operand_count);
 /* The time at which --wait ends, or SHOAL_FOREVER. */

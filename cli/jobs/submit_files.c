@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/jobs/input_pin.h"
+#include "cli/jobs/input_program.h"
 #include "cli/jobs/output_check.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -166,27 +166,46 @@ static bool has_link_or_empty_directory(const struct input_listing *listing) {
     return false;
 }
 
-static int pin_directory(struct submit_args *args, struct shoal *shoal, const char *name, struct shoal_job_pin *out,
-                         char error[INPUT_ERROR_SIZE]) {
+/* Whether each run reads the present versions of the input, as far as its name decides that. */
+static bool may_follow(const struct submit_args *args, const char *input) {
+    struct shoal_version version;
+    return args->spec.kind == SHOAL_PERIODIC && !submit_args_pins(args, input, &version) &&
+           !input_is_program(args->spec.command, input);
+}
+
+static int pin_directory(struct submit_args *args, struct shoal *shoal, const char *name, bool follows,
+                         struct shoal_job_pin *out, char error[INPUT_ERROR_SIZE]) {
     struct input_listing listing;
     int rc = input_list(shoal, name, &listing, error);
-    if (rc == 0) {
+    if (rc == 0 && (!follows || input_listing_has_program(&listing))) {
         rc = input_listing_stat(&listing, shoal, error);
+        *out = input_listing_pin(&listing);
+        if (has_link_or_empty_directory(&listing)) {
+            job_settings_need(&args->parsed, FEATURE_0_5);
+        }
     }
-    if (has_link_or_empty_directory(&listing)) {
-        job_settings_need(&args->parsed, FEATURE_0_5);
-    }
-    *out = input_listing_pin(&listing);
     input_listing_release(&listing);
     return rc;
 }
 
-static int pin_name(struct submit_args *args, struct shoal *shoal, const char *name, struct shoal_op *stat,
-                    struct shoal_job_pin *out, char error[INPUT_ERROR_SIZE]) {
+/* An input that follows its name keeps a pin of zeros. It must exist too, because its name may be misspelled. */
+static int pin_name(struct submit_args *args, struct shoal *shoal, const char *name, bool follows,
+                    struct shoal_op *stat, struct shoal_job_pin *out, char error[INPUT_ERROR_SIZE]) {
+    const struct shoal_file *file;
     if (input_is_directory(name)) {
-        return pin_directory(args, shoal, name, out, error);
+        return pin_directory(args, shoal, name, follows, out, error);
+    }
+    if (follows && shoal_file_info(stat, &file) == 0) {
+        return 0;
     }
     return input_pin_stat(shoal, name, stat, out, error);
+}
+
+static struct shoal_op *stat_input(const struct submit_args *args, struct shoal *shoal, size_t index,
+                                   const char *name) {
+    struct shoal_version version;
+    (void)submit_args_pins(args, args->inputs.items[index % args->inputs.count], &version);
+    return shoal_stat(shoal, name, &version);
 }
 
 static int pin_one(struct submit_args *args, const struct task_list *list, struct shoal *shoal, size_t index,
@@ -194,11 +213,12 @@ static int pin_one(struct submit_args *args, const struct task_list *list, struc
     char error[INPUT_ERROR_SIZE];
     char place[PLACE_SIZE], escaped[SHOAL_NAME_MAX + 1];
     char *name = file_name(args, &args->inputs, list, index, NULL);
+    const bool follows = may_follow(args, args->inputs.items[index % args->inputs.count]);
 
-    int rc = pin_name(args, shoal, name, stat, out, error);
+    int rc = pin_name(args, shoal, name, follows, stat, out, error);
     if (rc == SHOAL_ERR_NOT_FOUND && input_escaped_name(name, escaped)) {
-        struct shoal_op *second_stat = shoal_stat(shoal, escaped, NULL);
-        rc = pin_name(args, shoal, escaped, second_stat, out, error);
+        struct shoal_op *second_stat = stat_input(args, shoal, index, escaped);
+        rc = pin_name(args, shoal, escaped, follows, second_stat, out, error);
         shoal_op_free(second_stat);
         job_settings_need(&args->parsed, FEATURE_0_6);
     }
@@ -246,7 +266,7 @@ int submit_files_pin(struct submit_args *args, const struct task_list *list, str
         for (; started < count && started < i + STATS_IN_FLIGHT; started++) {
             char *name = file_name(args, &args->inputs, list, started, NULL);
             if (!repeats_first_task(args, started) && !input_is_directory(name)) {
-                stats[started % STATS_IN_FLIGHT] = shoal_stat(shoal, name, NULL);
+                stats[started % STATS_IN_FLIGHT] = stat_input(args, shoal, started, name);
             }
             free(name);
         }

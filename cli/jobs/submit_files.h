@@ -8,8 +8,8 @@
 /* Refuses an invalid name, and two tasks with the same output file. It drops the "./" of items that become names.
  * Returns CLI_END or CLI_STOP. */
 int submit_files_check(struct submit_args *args, struct task_list *list);
-/* Pins all inputs. The caller frees *ret_pins in any case. Returns CLI_DONE, or prints the error and returns its exit
- * code. */
+/* Pins the inputs, except the data of a schedule. The caller frees *ret_pins in any case. Returns CLI_DONE, or prints
+ * the error and returns its exit code. */
 int submit_files_pin(struct submit_args *args, const struct task_list *list, struct shoal *shoal,
                      struct shoal_job_pin **ret_pins);
 

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/jobs/input_program.h"
 #include "cli/jobs/output_check.h"
 #include "cli/jobs/task_trees.h"
 #include "cli/term/last_error.h"
@@ -19,6 +20,7 @@
 
 #define STATE_ARCHIVE "state.tar"
 #define SSE_REMEDY "start the agent with " S3_KEYS_FILE_VARIABLE " set"
+#define DATA_PERMISSIONS 0644
 #define UPLOAD_TRIES 3
 #define UPLOAD_RETRY_MS 30000
 #define UPLOAD_PAUSE_MS 250
@@ -30,7 +32,11 @@ struct input_target {
     const char *path; /* of the file or the directory, in the workspace */
     struct shoal_version version;
     bool from_copy;
+    bool is_data; /* it follows its name, and must not be executable */
 };
+
+typedef int input_fetcher(struct input_target target, const char *name, const struct shoal_job_pin *pin,
+                          char error[INPUT_ERROR_SIZE]);
 
 static bool is_missing(int rc) {
     return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
@@ -60,6 +66,18 @@ static int check_name(const struct input_target *target, const char *name, const
     return 0;
 }
 
+static int forbid_execution(const struct input_target *target, int fd, char error[INPUT_ERROR_SIZE]) {
+    const struct job_account *account = &target->files->launch->workspace->site->account;
+    account_enter(account);
+    const int cause = fchmod(fd, DATA_PERMISSIONS) == 0 ? 0 : errno;
+    account_leave(account);
+    if (cause != 0) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "cannot set the mode of %s: %s", target->path, strerror(cause));
+        return SHOAL_ERR_IO;
+    }
+    return 0;
+}
+
 static int fetch_file(const struct input_target *target, const char *name, const struct shoal_job_pin *pin,
                       char error[INPUT_ERROR_SIZE]) {
     const struct workspace *workspace = target->files->launch->workspace;
@@ -73,7 +91,10 @@ static int fetch_file(const struct input_target *target, const char *name, const
         (void)snprintf(error, INPUT_ERROR_SIZE, "cannot create %s: %s", target->path, strerror(errno));
         return SHOAL_ERR_IO;
     }
-    const int rc = input_fetch(target->files->shoal, name, target->version, fd, &digest, error);
+    int rc = input_fetch(target->files->shoal, name, target->version, fd, &digest, error);
+    if (rc == 0 && target->is_data) {
+        rc = forbid_execution(target, fd, error);
+    }
     close(fd);
     TRY(rc);
     return check_digest(digest, pin);
@@ -103,7 +124,11 @@ static int fetch_members(const struct input_target *target, struct input_listing
                          const struct shoal_job_pin *pin, char error[INPUT_ERROR_SIZE]) {
     TRY(check_members(target, listing, pin, error));
     const bool has_modes = pins_version(pin) || memcmp(pin, &unpinned, sizeof(*pin)) == 0;
-    int rc = task_tree_fetch(target->files, listing, has_modes, target->path, error);
+    enum input_modes modes = has_modes ? INPUT_MODES_PINNED : INPUT_MODES_NONE;
+    if (target->is_data) {
+        modes = INPUT_MODES_DATA;
+    }
+    int rc = task_tree_fetch(target->files, listing, modes, target->path, error);
     if (rc == 0) {
         rc = check_digest(input_listing_pin(listing).digest, pin);
     }
@@ -164,20 +189,89 @@ static int fetch_pinned(struct input_target target, const char *name, const stru
     return fetch_from(target, name, pin, error);
 }
 
-static bool fetch_input(struct task_files *t, const char *path, const struct shoal_job_pin *pin,
+/* Release 0.9.0 pinned all inputs of a schedule, although its users meant the present ones. */
+static bool must_be_current(const struct shoal_job_spec *spec, size_t index) {
+    for (shoal_strings need = spec->needs; need && *need; need++) {
+        if (strcmp(*need, JOBS_FEATURE_0_10) == 0) {
+            return false;
+        }
+    }
+    return spec->kind == SHOAL_PERIODIC && !input_is_program(spec->command, spec->inputs[index]);
+}
+
+static int fetch_followed(struct input_target target, const char *name, struct input_listing *listing,
+                          char error[INPUT_ERROR_SIZE]) {
+    int rc;
+    target.is_data = true;
+    if (input_is_directory(name)) {
+        rc = fetch_members(&target, listing, &unpinned, error);
+    } else {
+        target.version = listing->members[0].version;
+        rc = fetch_file(&target, listing->members[0].name, &unpinned, error);
+    }
+    if (!is_missing(rc)) {
+        return rc;
+    }
+    (void)snprintf(error, INPUT_ERROR_SIZE, "%.100s has changed since the run began, and its version is not kept",
+                   name);
+    return SHOAL_ERR_NOT_FOUND;
+}
+
+static bool stored_name(struct task_files *t, size_t index, char out[SHOAL_NAME_MAX + 1],
                         char message[JOB_MESSAGE_SIZE]) {
-    const struct input_target current = {.files = t, .path = path};
-    char name[SHOAL_NAME_MAX + 1], escaped[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
-    if (!name_escape_unless_text(path, name, sizeof(name))) {
+    if (!name_escape_unless_text(t->attempt->spec->inputs[index], out, SHOAL_NAME_MAX + 1)) {
         t->permanent = true;
         return job_fail(message, "the name of an input is too long");
     }
+    return true;
+}
 
-    int rc = fetch_pinned(current, name, pin, error);
+static bool list_followed(struct task_files *t, size_t index, struct input_listing *out,
+                          char message[JOB_MESSAGE_SIZE]) {
+    char name[SHOAL_NAME_MAX + 1], escaped[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
+    if (!stored_name(t, index, name, message)) {
+        return false;
+    }
+    int rc = input_list_for_run(t->shoal, t->attempt, name, out, error);
     if (rc == SHOAL_ERR_NOT_FOUND && input_escaped_name(name, escaped)) {
-        rc = fetch_pinned(current, escaped, pin, error);
+        rc = input_list_for_run(t->shoal, t->attempt, escaped, out, error);
+    }
+    t->permanent = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_STALE;
+    if (rc != 0) {
+        return job_fail(message, "input: %s", error);
+    }
+    return true;
+}
+
+/* `followed` is empty for a pinned input. */
+static bool fetch_input(struct task_files *t, size_t index, struct input_listing *followed,
+                        char message[JOB_MESSAGE_SIZE]) {
+    const struct shoal_job_spec *spec = t->attempt->spec;
+    const struct shoal_job_pin *pin = spec->pins ? &spec->pins[index] : &unpinned;
+    const struct input_target current = {.files = t, .path = spec->inputs[index]};
+    const bool is_old_schedule = followed->count == 0 && must_be_current(spec, index);
+    char name[SHOAL_NAME_MAX + 1], escaped[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
+    if (!stored_name(t, index, name, message)) {
+        return false;
+    }
+
+    int rc;
+    if (followed->count > 0) {
+        rc = fetch_followed(current, name, followed, error);
+    } else {
+        input_fetcher *fetch = is_old_schedule ? fetch_from : fetch_pinned;
+        rc = fetch(current, name, pin, error);
+        if (rc == SHOAL_ERR_NOT_FOUND && input_escaped_name(name, escaped)) {
+            rc = fetch(current, escaped, pin, error);
+        }
     }
     t->permanent = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_PRECONDITION;
+    if (is_old_schedule && is_missing(rc)) {
+        return job_fail(message,
+                        "input %.80s was replaced or removed, and a schedule from release 0.9.0 or earlier cannot "
+                        "follow it; add the job again",
+                        name);
+    }
     if (rc == SHOAL_ERR_PRECONDITION) {
         return job_fail(message, "input %.100s does not match the digest that the job has signed; submit the job again",
                         name);
@@ -188,23 +282,35 @@ static bool fetch_input(struct task_files *t, const char *path, const struct sho
     return true;
 }
 
-static bool fetch_inputs(struct task_files *t, bool directories, char message[JOB_MESSAGE_SIZE]) {
+/* A run takes the versions of all inputs before it downloads any. Single files come first, because a directory may
+ * hold one of them as a link or read-only. */
+static bool fetch_inputs(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
     const struct shoal_job_spec *spec = t->attempt->spec;
-    for (size_t i = 0; spec->inputs && spec->inputs[i]; i++) {
-        if (input_is_directory(spec->inputs[i]) != directories) {
-            continue;
-        }
-        if (!fetch_input(t, spec->inputs[i], spec->pins ? &spec->pins[i] : &unpinned, message)) {
-            return false;
+    struct input_listing followed[SHOAL_JOB_FILES_MAX] = {0};
+    size_t count = 0;
+    bool has_all = true;
+
+    for (; has_all && spec->inputs && spec->inputs[count]; count++) {
+        if (input_follows(spec, count)) {
+            has_all = list_followed(t, count, &followed[count], message);
         }
     }
-    return true;
+    for (int directories = 0; directories < 2; directories++) {
+        for (size_t i = 0; has_all && i < count; i++) {
+            if (input_is_directory(spec->inputs[i]) == directories) {
+                has_all = fetch_input(t, i, &followed[i], message);
+            }
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        input_listing_release(&followed[i]);
+    }
+    return has_all;
 }
 
 bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
     const struct shoal_job_spec *spec = t->attempt->spec;
-    /* Single files come first, because a directory may hold one of them as a link or read-only. */
-    if (!fetch_inputs(t, false, message) || !fetch_inputs(t, true, message)) {
+    if (!fetch_inputs(t, message)) {
         return false;
     }
 

@@ -37,16 +37,24 @@ static struct tree_options options_for(enum plan_direction direction) {
 struct input_source {
     const struct task_files *files;
     struct input_listing *listing;
-    bool has_modes;
+    enum input_modes modes;
     atomic_int *status; /* of the first download that has failed */
 };
+
+static bool has_modes(const struct input_source *source) {
+    return source->modes != INPUT_MODES_NONE;
+}
 
 /* Only the listed mode applies, because the pin has verified it. A directory stays writable for outputs. */
 static uint32_t mode_of(const struct input_source *source, const struct input_member *member) {
     if (input_is_directory(member->name)) {
         return member->mode != 0 ? S_IFDIR | S_IRWXU | (member->mode & ACCESSPERMS) : 0;
     }
-    return source->has_modes && member->mode != 0 ? member->mode : S_IFREG | DEFAULT_PERMISSIONS;
+    const uint32_t mode = has_modes(source) && member->mode != 0 ? member->mode : S_IFREG | DEFAULT_PERMISSIONS;
+    if (source->modes == INPUT_MODES_DATA && S_ISREG(mode)) {
+        return mode & ~(uint32_t)(S_IXUSR | S_IXGRP | S_IXOTH);
+    }
+    return mode;
 }
 
 static int list_input(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
@@ -57,7 +65,7 @@ static int list_input(struct tree_side *side, const struct tree_scope *scope, st
         const struct input_member *member = &source->listing->members[i];
         const bool is_directory = input_is_directory(member->name);
         char path[SHOAL_NAME_MAX + 1];
-        if (is_directory && (!source->has_modes || !job_path_is_safe(member->path))) {
+        if (is_directory && (!has_modes(source) || !job_path_is_safe(member->path))) {
             continue;
         }
         (void)snprintf(path, sizeof(path), "%.*s", (int)strlen(member->path) - is_directory, member->path);
@@ -67,7 +75,7 @@ static int list_input(struct tree_side *side, const struct tree_scope *scope, st
         entry->inode = i;
         entry->size = member->size;
         entry->metadata.mode = mode_of(source, member);
-        entry->metadata.mtime_ns = source->has_modes && member->mode != 0 ? member->mtime_ns : now_ns;
+        entry->metadata.mtime_ns = has_modes(source) && member->mode != 0 ? member->mtime_ns : now_ns;
     }
     entries_finish(out);
     return CLI_DONE;
@@ -122,11 +130,13 @@ static int read_input(struct tree_file *file, tree_sink *sink, void *ctx) {
     struct input_reading reading = {.sink = sink, .ctx = ctx};
     char error[INPUT_ERROR_SIZE] = "";
     account_leave(account_of(source->files));
-    const int rc = input_read(source->files->shoal, member->name, (struct shoal_version){0}, pass_input, &reading,
-                              &member->digest, error);
+    const int rc =
+        input_read(source->files->shoal, member->name, member->version, pass_input, &reading, &member->digest, error);
     account_enter(account_of(source->files));
-    if (rc == 0) {
+    if (rc == 0 && source->modes != INPUT_MODES_DATA) {
         let_program_run(file, reading.head);
+    }
+    if (rc == 0) {
         return CLI_DONE;
     }
     if (error[0] != '\0') {
@@ -137,11 +147,11 @@ static int read_input(struct tree_file *file, tree_sink *sink, void *ctx) {
     return CLI_FAILED;
 }
 
-int task_tree_fetch(const struct task_files *t, struct input_listing *listing, bool has_modes, const char *path,
+int task_tree_fetch(const struct task_files *t, struct input_listing *listing, enum input_modes modes, const char *path,
                     char error[INPUT_ERROR_SIZE]) {
     static const struct tree_kind_ops kind = {.list = list_input, .open = open_input, .read = read_input};
     atomic_int status = 0;
-    const struct input_source input = {t, listing, has_modes, &status};
+    const struct input_source input = {t, listing, modes, &status};
     const struct tree source = {.kind = &kind, .root = path, .ctx = &input};
     struct tree target = {.kind = &tree_directory_kind, .root = path, .is_scratch = true, .fd = -1};
     struct tree_options options = options_for(PLAN_RESTORE);

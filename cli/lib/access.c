@@ -276,7 +276,7 @@ struct shoal_op *shoal_ticket_list(struct shoal *s) {
     if (!op) {
         return NULL;
     }
-    return lib_started(op, client_list_access(s->core, CLIENT_INVITES));
+    return lib_started(op, client_list_access(s->core, NULL, CLIENT_INVITES));
 }
 
 static int take_ticket(struct shoal_op *op, void *arg) {
@@ -321,7 +321,7 @@ struct shoal_op *shoal_client_list(struct shoal *s) {
     if (!op) {
         return NULL;
     }
-    return lib_started(op, client_list_access(s->core, CLIENT_RECORDS));
+    return lib_started(op, client_list_access(s->core, NULL, CLIENT_RECORDS));
 }
 
 static int take_client(struct shoal_op *op, void *arg) {

@@ -303,6 +303,45 @@ struct shoal_op *shoal_job_restart_signed(struct shoal *s, const char *pool, con
     return control_signed(s, pool, (struct jobs_control_params){.action = JOBS_RESTART, .name = name}, secret);
 }
 
+struct shoal_op *shoal_job_adopt(struct shoal *s, const char *pool, const char *name) {
+    return control(s, pool, (struct jobs_control_params){.action = JOBS_ADOPT, .name = name});
+}
+
+struct lib_review {
+    struct shoal_op base;
+    size_t next;
+    struct shoal_job_finding finding;
+};
+static const struct lib_family review_family = {.size = sizeof(struct lib_review)};
+
+struct shoal_op *shoal_job_review(struct shoal *s, const char *client) {
+    struct shoal_op *op = lib_begin(s, &review_family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, jobs_review(s->core, NULL, client));
+}
+
+/* The findings come after the end, because their array moves while it grows. Those before a failure count too. */
+static int take_finding(struct shoal_op *op, void *ret_finding) {
+    struct lib_review *review = (struct lib_review *)op;
+    const struct jobs_finding *finding = jobs_review_finding(op->core, review->next);
+    if (!finding || op->core->status == CLIENT_PENDING) {
+        return client_op_stream_status(op->core);
+    }
+    review->next++;
+    review->finding = (struct shoal_job_finding){.pool = finding->pool,
+                                                 .name = finding->name,
+                                                 .kind = (int)finding->kind,
+                                                 .reason = finding->reason[0] != '\0' ? finding->reason : NULL};
+    *(const struct shoal_job_finding **)ret_finding = &review->finding;
+    return 0;
+}
+
+int shoal_job_finding_next(struct shoal_op *op, const struct shoal_job_finding **ret_finding) {
+    return lib_wait(op, &review_family, take_finding, (void *)ret_finding);
+}
+
 struct shoal_op *shoal_agent_drain(struct shoal *s, const char *pool, const char *agent, int drain) {
     return control(s, pool,
                    (struct jobs_control_params){.action = JOBS_DRAIN, .name = agent, .drain = (enum jobs_drain)drain});

@@ -6,6 +6,7 @@
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/agent.h"
+#include "cli/jobs/scheduler/control.h"
 #include "node/system/system.h"
 
 #define TTL_DEFAULT_MS 10000
@@ -211,6 +212,38 @@ static int report_end(struct shoal_op *op, void *arg) {
 
 int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, const struct shoal_attempt_result *result) {
     return lib_wait(op, &agent_family, report_end, &(struct lib_attempt_report){.attempt = attempt, .result = result});
+}
+
+struct lib_run_input {
+    struct shoal_op base;
+    struct shoal_input_file file;
+};
+static const struct lib_family input_family = {.size = sizeof(struct lib_run_input)};
+
+struct shoal_op *shoal_attempt_input(struct shoal *s, const struct shoal_attempt *attempt, const char *name) {
+    struct shoal_op *op = lib_begin(s, &input_family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, jobs_run_input(s->core, NULL, attempt->job_files, attempt->task, lib_or_empty(name)));
+}
+
+static int take_input_file(struct shoal_op *op, void *ret_file) {
+    struct shoal_input_file *out = &((struct lib_run_input *)op)->file;
+    struct jobs_input_file file;
+    TRY(op->core->status);
+    if (!jobs_run_input_next(op->core, &file)) {
+        return CLIENT_DONE;
+    }
+    *out =
+        (struct shoal_input_file){.path = file.path, .mode = file.mode, .size = file.size, .mtime_ns = file.mtime_ns};
+    memcpy(out->version.bytes, file.version, sizeof(out->version.bytes));
+    *(const struct shoal_input_file **)ret_file = out;
+    return 0;
+}
+
+int shoal_input_file_next(struct shoal_op *op, const struct shoal_input_file **ret_file) {
+    return lib_wait(op, &input_family, take_input_file, (void *)ret_file);
 }
 
 struct lib_adoption {

@@ -138,7 +138,16 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
     if (!job->stopped && job->next_tick_ms != CLIENT_NEVER) {
         p->job.next_ms = job->next_tick_ms;
     }
-    if (!job->finished) {
+    if (jobs_owner_of(job)) {
+        p->job.owner = job->client.name;
+    }
+    p->job.needs_rights = jobs_needs_rights(spec);
+    p->job.disowned = jobs_is_disowned(job);
+    if (p->job.disowned) {
+        p->obstacle = jobs_path("%s; %s", job->stop_reason,
+                                spec->kind == JOBS_BATCH ? "submit it again" : "'shoal job adopt' resumes it");
+        p->job.obstacle = p->obstacle.text;
+    } else if (!job->finished) {
         p->job.obstacle = obstacle_of(p, job);
     }
     if (job->update.failure[0] != '\0' && (p->job.updating || p->job.rolled_back)) {

@@ -9,6 +9,8 @@
  *     tasks.DIGEST           a long task list
  *     from/DIGEST/INPUT      a copy of an input of a service or a periodic job; it needs the right to read INPUT
  *     in/DIGEST              the same, as older jobs name it; a client with prefixes cannot read it
+ *     claim/DIGEST           the task that may store the output with this name
+ *     task/TASK/input.DIGEST the versions of an input with which a periodic run began
  *     stdin/...              standard input, in segments that shoal_job_sign_input has signed
  *     task/TASK/TOKEN/log/   the output of an attempt; at least the last SHOAL_ATTEMPTS_KEPT of a task are kept
  *     task/TASK/TOKEN/out/N  its output files, until they are published; those of a directory are below out/N/
@@ -59,6 +61,7 @@ bool shoal_job_verify_input(const struct shoal_job_key *key, const char *files, 
 
 enum shoal_job_kind { SHOAL_BATCH, SHOAL_SERVICE, SHOAL_PERIODIC };
 
+/* An input of a periodic job whose pin is all zeros FOLLOWS its name: each run reads the versions of its start. */
 struct shoal_job_pin {            /* the content of one input; its layout never changes */
     struct shoal_version version; /* all zeros: the current one */
     struct shoal_digest digest;   /* as shoal_hasher computes it, also for a composed file; all zeros: not pinned */
@@ -141,6 +144,23 @@ struct shoal_op *shoal_job_run_signed(struct shoal *s, const char *pool, const c
 struct shoal_op *shoal_job_restart_signed(struct shoal *s, const char *pool, const char *name,
                                           const struct shoal_job_secret *secret);
 
+/* The OWNER of a job is the client that has submitted or adopted it. A job is stopped when its inputs, outputs, grants
+ * or service name exceed the present rights of its owner. This makes the caller the owner, and resumes a service or a
+ * periodic job that was stopped for that reason. The error is SHOAL_ERR_DENIED if the job exceeds the caller's rights,
+ * and SHOAL_ERR_PRECONDITION for a batch that has ended. */
+struct shoal_op *shoal_job_adopt(struct shoal *s, const char *pool, const char *name);
+
+struct shoal_job_finding {
+    const char *pool, *name;
+    int kind;
+    const char *reason; /* how it exceeds the rights; NULL for a job without a known owner, which continues */
+};
+/* Call it after shoal_client_revoke or shoal_client_set, as an admin. It stops the jobs of all pools that exceed the
+ * present rights of that client, as agents would within seconds, and lists them. It also lists the unfinished jobs of
+ * release 0.9.0 that need rights. With a NULL client, it only lists the caller's jobs that a logout would stop. */
+struct shoal_op *shoal_job_review(struct shoal *s, const char *client);
+int shoal_job_finding_next(struct shoal_op *op, const struct shoal_job_finding **ret_finding);
+
 enum shoal_drain {
     SHOAL_DRAIN_NONE,  /* cancels a drain */
     SHOAL_DRAIN_MOVE,  /* claim nothing; move services and movable tasks where another agent fits; let others finish */
@@ -184,6 +204,9 @@ struct shoal_job_info {
     const void *list;
     size_t list_size;
     const char *list_file;
+    const char *owner; /* a client's name; "" for a client of a node's socket; NULL if it is unknown or not needed */
+    bool needs_rights; /* it has inputs, outputs, grants or a name in service discovery */
+    bool disowned;     /* it was stopped because it exceeds its owner's rights, as `obstacle` explains */
 };
 struct shoal_task_info {
     uint64_t task;
@@ -320,6 +343,17 @@ int shoal_attempt_unhealthy(struct shoal_op *op, struct shoal_attempt *attempt, 
 /* Call it once for each start, when all processes are dead and the log and, after a success, all outputs are stored.
  * The library commits the result if the attempt still holds the claim, and then moves the outputs to their names. */
 int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, const struct shoal_attempt_result *result);
+struct shoal_input_file {
+    const char *path; /* below the input, if that is a directory, and otherwise ""; a subdirectory ends with a slash */
+    struct shoal_version version;
+    uint32_t mode; /* this and the next two are set only below a directory */
+    uint64_t size, mtime_ns;
+};
+/* Lists the files of an input that follows its name, with the versions that they had at the first such call for the
+ * attempt's run. Any handle will do. The error is SHOAL_ERR_NOT_FOUND if the input had no file then, and
+ * SHOAL_ERR_STALE if a version in a directory is no longer kept. */
+struct shoal_op *shoal_attempt_input(struct shoal *s, const struct shoal_attempt *attempt, const char *name);
+int shoal_input_file_next(struct shoal_op *op, const struct shoal_input_file **ret_file);
 /* Continues an attempt of an earlier run, as if SHOAL_AGENT_START had reported it. Use a handle with `no_thread`, and
  * call this before the handle runs again. `stop_reason` is that of the attempt's last SHOAL_AGENT_STOP, or 0. Fails
  * with SHOAL_ERR_INVALID if the checkpoint is unreadable, or belongs to another pool. */

@@ -332,13 +332,13 @@ static void admit(struct record_read *r, const struct access_record *record, uin
     note_connection(authorizer, client, roster_wall_ms(authorizer->node->roster));
 }
 
-static bool has_expired(const struct authorizer *authorizer, const struct access_record *record) {
+bool authorizer_has_expired(const struct service_params *node, const struct access_record *record) {
     const uint64_t expires_ms = access_expires_ms(record);
-    return expires_ms != 0 && roster_wall_ms(authorizer->node->roster) >= expires_ms;
+    return expires_ms != 0 && roster_wall_ms(node->roster) >= expires_ms;
 }
 
 static void decide(struct record_read *r, const struct access_record *record, uint64_t revision) {
-    if (!record || has_expired(r->authorizer, record)) {
+    if (!record || authorizer_has_expired(r->authorizer->node, record)) {
         request_finish(r, ERR_AUTH, REVOKED);
         return;
     }

@@ -68,6 +68,7 @@ void authorizer_request(struct authorizer *authorizer, const struct access_hello
 void authorizer_cancel(struct authorizer *authorizer, struct authorization *authorization);
 /* Whether the client is connected, or is a monitor that this node remembers. */
 bool authorizer_knows(const struct authorizer *authorizer, const uint8_t key[ACCESS_KEY_SIZE]);
+bool authorizer_has_expired(const struct service_params *node, const struct access_record *record);
 /* Disconnects the client if its lease has ended. A node that was suspended may receive bytes before its timers run. */
 void authorizer_enforce(struct authorizer *authorizer, struct authorized_client *client);
 

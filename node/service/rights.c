@@ -8,7 +8,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/job_copy.h"
-#include "node/wire/job_record.h"
+#include "node/wire/job_owner.h"
 
 /* One check in progress. The functions below return false after writing the reason. */
 struct rights_check {
@@ -272,52 +272,20 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
 
 /* ---- jobs ------------------------------------------------------------------------------------------------------- */
 
-/* The items of a list may be in a file, so every name that the pattern can give must be allowed. */
-static bool job_file_allowed(struct rights_check *c, const struct jobs_spec *spec, const char *pattern) {
-    const char *item = placeholder_find(pattern, jobs_is_template(spec), NULL);
-    if (!item) {
-        return file_allowed(c, client_text_of(pattern));
-    }
-    const size_t size = (size_t)(item - pattern);
-    if (memchr(pattern, '/', size) && access_covers_all(c->target, pattern, size)) {
-        return true;
-    }
+static bool deny_job_file(struct rights_check *c, const struct jobs_spec *spec, const char *pattern) {
     char shown[NAME_SHOWN_SIZE];
+    if (!placeholder_find(pattern, jobs_is_template(spec), NULL)) {
+        return deny_name(c, pattern, strlen(pattern));
+    }
     name_show(pattern, strlen(pattern), shown);
     (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
                    "permission denied: '%s' can leave this client's prefixes; put one of them before the {}", shown);
     return false;
 }
 
-static bool job_grant_allowed(struct rights_check *c, const char *typed) {
-    char text[ACCESS_TYPED_SIZE];
-    access_strip_scheme(typed, text);
-    const struct access_prefix grant = {text, strlen(text)};
-    if (access_prefix_is_name(grant)) {
-        return file_allowed(c, client_text_of(text));
-    }
-    if (!access_covers_all(c->target, grant.bytes, grant.size)) {
-        return deny_name(c, grant.bytes, grant.size);
-    }
-    return true;
-}
-
-static bool job_setting_allowed(struct rights_check *c, const struct jobs_spec *spec, const char *setting) {
-    if (strncmp(setting, "grant=", strlen("grant=")) == 0) {
-        return job_grant_allowed(c, setting + strlen("grant="));
-    }
-    if (spec->kind == JOBS_SERVICE && strncmp(setting, "port=", strlen("port=")) == 0) {
-        const struct jobs_path service = jobs_path("service/%s", spec->name);
-        return space_allowed(c, (struct space_text){service.text, strlen(service.text)});
-    }
-    return true;
-}
-
-/* An agent acts for a job with its own rights, so a client may store only a job that stays within the client's. Agents
- * run nothing that they cannot decode. */
+/* A client may store only a job that stays within its rights. Agents run nothing that they cannot decode. */
 static bool job_allowed(struct rights_check *c, const struct space_step *step) {
     struct jobs_signed job;
-    const struct jobs_spec *spec = &job.spec;
     if (!begins_with(step->keys.key, "job/")) {
         return true;
     }
@@ -325,23 +293,21 @@ static bool job_allowed(struct rights_check *c, const struct space_step *step) {
         return true;
     }
 
+    const struct jobs_excess excess = jobs_find_excess(&job.spec, c->rights);
+    const struct jobs_path service = jobs_path("service/%s", job.spec.name);
     struct rights_check reader = check_for_reading(c);
-    for (const char *name = NULL; (name = jobs_string_next(spec->inputs, name)) != NULL;) {
-        if (!job_file_allowed(&reader, spec, name)) {
-            return false;
-        }
+    switch (excess.use) {
+    case JOBS_USE_NONE:
+        return true;
+    case JOBS_USE_INPUT:
+        return deny_job_file(&reader, &job.spec, excess.name);
+    case JOBS_USE_OUTPUT:
+        return deny_job_file(c, &job.spec, excess.name);
+    case JOBS_USE_GRANT:
+        return deny_name(c, excess.name, strlen(excess.name));
+    default:
+        return deny_name(c, service.text, strlen(service.text));
     }
-    for (const char *name = NULL; (name = jobs_string_next(spec->outputs, name)) != NULL;) {
-        if (!job_file_allowed(c, spec, name)) {
-            return false;
-        }
-    }
-    for (const char *setting = NULL; (setting = jobs_string_next(spec->settings, setting)) != NULL;) {
-        if (!job_setting_allowed(c, spec, setting)) {
-            return false;
-        }
-    }
-    return true;
 }
 
 /* ---- bodies ----------------------------------------------------------------------------------------------------- */

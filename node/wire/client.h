@@ -232,7 +232,9 @@
     X(CHUNK_FOUND, NOTHING, "the chunk with its header", FIELDS(chunk_found))                                          \
     X(METRICS_PAGE, NOTHING, "in the Prometheus text format; continue with `next` as `series`, unless it is 0",        \
       FIELDS(metrics_page))                                                                                            \
-    X(HEALTH, RESULT, "the node responds at once, with a warning if the swarm has a lasting problem", NO_FIELDS)
+    X(HEALTH, RESULT, "the node responds at once, with a warning if the swarm has a lasting problem", NO_FIELDS)       \
+    X(JOB_OWNER, RECORDS_REPLY, "for an agent of this pool: the present rights of a client; no row if it has none",    \
+      FIELDS(job_owner))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -511,6 +513,7 @@ struct client_message {
             uint64_t once;     /* TRANSACT: idempotency key; a retry within a day returns the first result; 0: none */
             bool large;        /* TRANSACT: see SPACE_LARGE_STEPS_MAX */
             uint32_t position; /* SPACE_CHANGES: see struct space_summary */
+            uint8_t owner[ACCESS_KEY_SIZE]; /* JOB_OWNER */
         } space;
         struct space_response answer; /* SPACE_REPLY, CHANGES, SPACE_PAGE */
         struct client_after {

@@ -259,6 +259,8 @@ static const struct field space_changes_fields[] = {F_TEXT(message, u.space.name
 static const struct field lease_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
                                             F_UINT(message, u.space.lease), F_BOOL(message, u.space.options.counts)};
 static const struct field space_stat_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX)};
+static const struct field job_owner_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
+                                                F_FIXED(message, u.space.owner)};
 static const struct field term_fields[] = {F_UINT(message, u.term)};
 static const struct field space_compact_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
                                                     F_UINT(message, u.space.revision)};

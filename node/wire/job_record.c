@@ -337,6 +337,17 @@ const char *jobs_setting(const struct jobs_spec *spec, const char *name, const c
     return NULL;
 }
 
+bool jobs_outputs_may_collide(const struct jobs_spec *spec) {
+    const char *first = jobs_string_next(spec->outputs, NULL);
+    if (!first || spec->count < 2) {
+        return false;
+    }
+    const bool is_one_file =
+        jobs_string_count(spec->outputs) == 1 && first[0] != '\0' && first[strlen(first) - 1] != '/';
+    const bool has_whole_item = spec->has_items && !jobs_is_template(spec) && placeholder_find(first, false, NULL);
+    return !is_one_file || !has_whole_item;
+}
+
 bool jobs_parse_schedule(const struct jobs_spec *periodic, struct cron *out, char error[CRON_ERROR_MAX]) {
     return cron_parse(jobs_string_at(periodic->schedule, 0), jobs_string_at(periodic->schedule, 2), out, error);
 }

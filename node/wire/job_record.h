@@ -4,6 +4,7 @@
 #define SHOAL_JOBS_RECORD_H
 
 #include "crypto/identity.h"
+#include "node/base/job_feature.h"
 #include "node/base/placeholder.h"
 #include "node/wire/cron.h"
 #include "node/wire/space.h"
@@ -103,6 +104,8 @@ const char *jobs_setting(const struct jobs_spec *spec, const char *name, const c
 static inline bool jobs_is_template(const struct jobs_spec *spec) {
     return jobs_setting(spec, "template", NULL) != NULL;
 }
+/* Whether two tasks may give their outputs the same name, although their items differ. */
+bool jobs_outputs_may_collide(const struct jobs_spec *spec);
 bool jobs_parse_schedule(const struct jobs_spec *periodic, struct cron *out, char error[CRON_ERROR_MAX]);
 struct jobs_path jobs_list_file(const struct jobs_spec *spec);
 struct jobs_path jobs_attempt_files(const struct jobs_spec *spec, const char *folder, uint64_t task, uint64_t token);
@@ -179,7 +182,7 @@ struct jobs_task_record {
     char message[JOBS_MESSAGE_SIZE];
 };
 
-/* ---- job/NAME/refusal/AGENT, agent/NAME and drain/NAME ---- */
+/* ---- job/NAME/refusal/AGENT, job/NAME/stop, agent/NAME and drain/NAME ---- */
 
 struct jobs_refusal_record {
     uint64_t revision; /* of the specification */

@@ -4,6 +4,7 @@
 #include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/auth/key_admin.h"
 #include "cli/term/client_print.h"
+#include "cli/term/job_findings.h"
 #include "cli/gateways/web/parameters.h"
 #include "node/system/system.h"
 
@@ -121,17 +122,37 @@ void web_route_clients(struct web_request *r) {
     web_follow(r, shoal_client_list(r->shoal), clients_arrived);
 }
 
+/* The client has been changed, and agents stop its jobs too, so a failure only makes the list incomplete. */
+static void findings_arrived(struct web_request *r) {
+    const struct shoal_job_finding *finding;
+    int rc;
+    while ((rc = shoal_job_finding_next(r->op, &finding)) == 0) {
+        job_finding_print_json(&r->json, finding);
+    }
+    if (rc != SHOAL_PENDING) {
+        json_close(&r->json);
+        WEB_SEND(r, json_bool("jobs_complete", rc == SHOAL_DONE));
+    }
+}
+
+static void client_changed(struct web_request *r) {
+    if (web_has_result(r, shoal_wait(r->op))) {
+        json_open_array(&r->json, "jobs");
+        web_follow(r, shoal_job_review(r->shoal, web_text(r, "name", "")), findings_arrived);
+    }
+}
+
 void web_route_set_client(struct web_request *r) {
     struct shoal_invite_options options = {.size = sizeof(options)};
     const char *name = web_text(r, "name", "");
     read_client_rights(r, &options);
     if (!r->over) {
-        web_finish(r, shoal_client_set(r->shoal, name, &options));
+        web_follow(r, shoal_client_set(r->shoal, name, &options), client_changed);
     }
 }
 
 void web_route_revoke_client(struct web_request *r) {
-    web_finish(r, shoal_client_revoke(r->shoal, web_text(r, "name", "")));
+    web_follow(r, shoal_client_revoke(r->shoal, web_text(r, "name", "")), client_changed);
 }
 
 /* ---- S3 keys ---------------------------------------------------------------------------------------------------- */

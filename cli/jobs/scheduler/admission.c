@@ -84,7 +84,8 @@ static void check_job(struct jobs_agent *a, struct jobs_job *job) {
         mark = jobs_table_find(&a->marks.table, verdict->mark);
     }
 
-    const bool is_closed = job->finished || job->stopped;
+    const bool may_be_adopted = jobs_is_disowned(job) && spec->kind != JOBS_BATCH;
+    const bool is_closed = (job->finished || job->stopped) && !may_be_adopted;
     if (mark && is_closed && !mark->closed) {
         mark->closed = true;
         jobs_marks_changed(&a->marks, mark);

@@ -215,8 +215,8 @@ static void update_view(struct jobs_agent *a) {
 
 static void agent_step(struct client_op *op) {
     static void (*const parts[])(struct jobs_agent *) = {
-        update_view,      jobs_step_registration, jobs_step_admission, jobs_step_attempts,
-        jobs_step_claims, jobs_step_pool_tasks,   jobs_step_updates};
+        update_view,        jobs_step_registration, jobs_step_admission,  jobs_step_owners,
+        jobs_step_attempts, jobs_step_claims,       jobs_step_pool_tasks, jobs_step_updates};
     struct jobs_agent *a = (struct jobs_agent *)op;
     a->now_ms = client_now_ms(op->client);
     a->wake_ms = CLIENT_NEVER;
@@ -247,6 +247,20 @@ static void agent_release(struct client_op *op) {
     buf_release(&a->list);
 }
 
+/* Adds the feature that the scheduler itself provides. Errors are those of `strings`. */
+static void copy_record(struct jobs_agent *a, const struct jobs_agent_record *given) {
+    struct space_bytes *const lists[] = {&a->record.labels, &a->record.features, &a->record.keys};
+    struct buf features;
+    buf_init(&features, SIZE_MAX);
+    buf_append(&features, given->features.bytes, given->features.size);
+    buf_append(&features, JOBS_FEATURE_0_10, sizeof(JOBS_FEATURE_0_10));
+    a->record = *given;
+    a->record.features = (struct space_bytes){features.bytes, features.size};
+    a->strings.error = features.error;
+    jobs_copy_lists(lists, COUNT_OF(lists), &a->strings);
+    buf_release(&features);
+}
+
 struct client_op *jobs_agent(struct client *client, struct client_op *parent, const struct jobs_agent_params *params) {
     static const struct client_op_type type = {.step = agent_step, .release = agent_release};
     struct jobs_agent *a = client_op_new(client, parent, &type, sizeof(*a));
@@ -254,14 +268,12 @@ struct client_op *jobs_agent(struct client *client, struct client_op *parent, co
         return NULL;
     }
 
-    struct space_bytes *const lists[] = {&a->record.labels, &a->record.features, &a->record.keys};
     TAILQ_INIT(&a->attempts);
     buf_init(&a->strings, RECORD_SIZE_MAX);
     buf_init(&a->notices, SIZE_MAX);
     buf_init(&a->event, SIZE_MAX);
     jobs_copy_text(a->name, sizeof(a->name), params->name);
-    a->record = params->record;
-    jobs_copy_lists(lists, COUNT_OF(lists), &a->strings);
+    copy_record(a, &params->record);
     a->ttl_ms = params->ttl_ms;
     a->lease = params->lease;
     if (a->lease != 0) {

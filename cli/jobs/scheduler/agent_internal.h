@@ -38,8 +38,9 @@ struct jobs_attempt {
     uint64_t started_ms, ended_ms;
     struct jobs_result result;
     char message[JOBS_MESSAGE_SIZE];
-    struct client_op *move; /* of the output `published` */
-    uint32_t published;
+    bool exceeds_rights;    /* of its job's owner; it must stop, and publish nothing */
+    struct client_op *move; /* the claim of the output `claimed`, or after all claims the move of `published` */
+    uint32_t claimed, published;
     bool may_have_moved; /* that output may have been published by an earlier request */
     bool has_next;       /* its result was sent together with a claim of the task `next` */
     uint64_t next;
@@ -83,6 +84,10 @@ struct jobs_agent {
     uint64_t download_at_ms;
     struct jobs_slot refusal;
 
+    /* owners.c */
+    struct client_op *owner_request;
+    struct jobs_slot disowning;
+
     /* update.c */
     struct jobs_slot update;
     bool may_not_roll_back;
@@ -123,6 +128,7 @@ uint64_t jobs_latest_time_ms(const struct jobs_agent *a);
 
 void jobs_step_registration(struct jobs_agent *a);
 void jobs_step_admission(struct jobs_agent *a);
+void jobs_step_owners(struct jobs_agent *a);
 void jobs_step_attempts(struct jobs_agent *a);
 void jobs_step_claims(struct jobs_agent *a);
 void jobs_step_pool_tasks(struct jobs_agent *a);
@@ -141,6 +147,14 @@ bool jobs_has_expired(const struct jobs_agent *a, const struct jobs_spec *spec);
 const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task);
 /* Undoes that for an attempt whose command has not run. */
 void jobs_retract_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_start *start);
+
+/* ---- owners.c ---- */
+
+/* Whether the job may start an attempt or publish an output now. */
+bool jobs_is_within_rights(const struct jobs_agent *a, const struct jobs_job *job);
+static inline bool jobs_awaits_disowning(const struct jobs_job *job) {
+    return job->owner_check.excess[0] != '\0' && !job->has_stop;
+}
 
 /* ---- runs.c; `tick_ms` is 0 for a run outside the schedule ---- */
 

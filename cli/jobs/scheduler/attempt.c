@@ -46,6 +46,15 @@ static void stop(struct jobs_attempt *attempt, enum jobs_stop reason) {
     }
 }
 
+/* An attempt with a grant gets no grace period, because it could use that for a day. */
+static void stop_for_rights(struct jobs_attempt *attempt) {
+    stop(attempt, JOBS_STOP_REQUESTED);
+    if (attempt->state == ATTEMPT_RUNNING && !attempt->is_killed &&
+        jobs_setting(&attempt->start.job.spec, "grant", NULL)) {
+        attempt->stop_is_due = attempt->is_killed = true;
+    }
+}
+
 static void discard_history(struct jobs_agent *a, const struct jobs_spec *spec, const struct jobs_task *task) {
     const struct jobs_task_record *record = &task->record;
     const struct jobs_path files = jobs_files(spec->pool, spec->name, spec->id);
@@ -88,7 +97,7 @@ static bool awaits_clock(struct jobs_agent *a, const struct jobs_job *job, const
 }
 
 static bool must_delay_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
-    if (!job->admission.list) {
+    if (!job->admission.list || !jobs_is_within_rights(a, job)) {
         return true;
     }
     if (is_overloaded(a)) {
@@ -236,6 +245,10 @@ static void follow(struct jobs_agent *a, struct jobs_attempt *attempt) {
     }
     if (holds && attempt->state == ATTEMPT_CLAIMING) {
         claim_shown(a, attempt, job, task);
+    }
+    attempt->exceeds_rights |= job && jobs_is_disowned(job);
+    if (attempt->exceeds_rights) {
+        stop_for_rights(attempt);
     }
     if (holds && is_active(attempt)) {
         follow_running(a, attempt, job, task, is_free);

@@ -10,7 +10,7 @@ static bool may_claim(const struct jobs_agent *a) {
 }
 
 static bool may_start(const struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
-    if (!jobs_is_admitted(job)) {
+    if (!jobs_is_admitted(job) || !jobs_is_within_rights(a, job)) {
         return false;
     }
     return !jobs_has_expired(a, &job->job.spec) || jobs_outlasts_expiry(&job->job.spec, &task->record);

@@ -1,4 +1,5 @@
-/* Removes the files and the records that a job no longer needs, and moves the files of an output directory. */
+/* Removes the files and the records that a job no longer needs, and claims and moves the files of an output directory.
+ */
 #include <stdio.h>
 
 #include "crypto/check.h"
@@ -17,6 +18,8 @@ struct jobs_purge {
     /* "", or the prefix to which the files move, in place of their first `from_size` bytes. */
     char to[CLIENT_NAME_MAX + 1];
     size_t from_size;
+    bool claims; /* it only claims the new names */
+    struct jobs_claimant claimant;
     struct client_op *list; /* NULL after its end */
     struct client_op *removals[REMOVALS_MAX];
 };
@@ -26,6 +29,9 @@ static struct client_op *remove_file(struct jobs_purge *p, struct client_text na
     char to[2 * sizeof(p->to)];
     if (p->to[0] != '\0' && name.size >= p->from_size) {
         (void)snprintf(to, sizeof(to), "%s%.*s", p->to, (int)(name.size - p->from_size), name.bytes + p->from_size);
+        if (p->claims) {
+            return jobs_claim_output(&p->op, &p->claimant, to);
+        }
         request = (struct client_message){.kind = CLIENT_COPY,
                                           .u.copy = {.from = name, .to = client_text_of(to), .moves = true}};
     }
@@ -91,6 +97,17 @@ struct client_op *jobs_move_files(struct client_op *parent, const char *from, co
     }
     (void)snprintf(p->to, sizeof(p->to), "%s", to);
     p->from_size = strlen(from);
+    return &p->op;
+}
+
+struct client_op *jobs_claim_files(struct client_op *parent, const struct jobs_claimant *claimant, const char *from,
+                                   const char *to) {
+    struct jobs_purge *p = (struct jobs_purge *)jobs_move_files(parent, from, to);
+    if (!p) {
+        return NULL;
+    }
+    p->claims = true;
+    p->claimant = *claimant;
     return &p->op;
 }
 

@@ -1,5 +1,5 @@
-/* Stops, removes, moves, restarts and runs jobs, and drains agents. Each action decides on a view of the pool, and
- * decides again on a newer one if the conditions of its transaction have failed. */
+/* Stops, removes, moves, restarts, runs and adopts jobs, and drains agents. Each action decides on a view of the pool,
+ * and decides again on a newer one if the conditions of its transaction have failed. */
 #include "cli/jobs/scheduler/control.h"
 
 #include <inttypes.h>
@@ -19,10 +19,11 @@ struct jobs_control {
     struct jobs_drain_record drain;
     struct identity signer;
     bool has_signer;
-    struct client_op *request;
-    uint64_t revision; /* of the last response; an older view is of no use */
-    uint64_t resumes;  /* the instance with which a restart continues after the request, or 0 */
-    bool erases;       /* the request is the removal itself */
+    struct client_op *request, *whoami;
+    struct access_record client; /* JOBS_ADOPT: the caller */
+    uint64_t revision;           /* of the last response; an older view is of no use */
+    uint64_t resumes;            /* the instance with which a restart continues after the request, or 0 */
+    bool erases;                 /* the request is the removal itself */
 };
 
 static void send_txn(struct jobs_control *c, struct jobs_txn *txn) {
@@ -193,6 +194,9 @@ static void request_start(struct jobs_control *c, const struct jobs_job *job) {
         client_op_fail(&c->op, ERR_PRECONDITION, "job %s is no service, so it cannot be restarted", c->name);
     } else if (!restarts && job->job.spec.kind != JOBS_PERIODIC) {
         client_op_fail(&c->op, ERR_PRECONDITION, "job %s has no schedule, so it cannot be run", c->name);
+    } else if (jobs_is_disowned(job)) {
+        client_op_fail(&c->op, ERR_PRECONDITION, "job %s is stopped: %s; resume it with 'shoal job adopt'", c->name,
+                       job->stop_reason);
     } else if (job->stopped) {
         client_op_fail(&c->op, ERR_PRECONDITION, "job %s is stopped; resume it with 'shoal job add'", c->name);
     } else if (restarts) {
@@ -200,6 +204,32 @@ static void request_start(struct jobs_control *c, const struct jobs_job *job) {
     } else {
         request_run(c, job);
     }
+}
+
+/* A task of a batch that has stopped stays so, and the job therefore cannot resume. */
+static void request_adoption(struct jobs_control *c, const struct jobs_job *job) {
+    const struct jobs_excess excess = jobs_find_excess(&job->job.spec, &c->client.grant.rights);
+    struct jobs_txn txn;
+    if (job->job.spec.kind == JOBS_BATCH && (job->stopped || job->finished)) {
+        client_op_fail(&c->op, ERR_PRECONDITION, "job %s has ended; submit it again with 'shoal run'", c->name);
+        return;
+    }
+    if (excess.use != JOBS_USE_NONE) {
+        client_op_fail(&c->op, ERR_DENIED,
+                       "job %s: permission denied: it uses '%.200s', which is outside this client's rights; let an "
+                       "admin adopt it",
+                       c->name, excess.name);
+        return;
+    }
+
+    jobs_txn_init(&txn);
+    jobs_txn_if(&txn, jobs_key(c->name, "spec"), job->revision);
+    jobs_txn_if(&txn, jobs_key(c->name, "stop"), job->stop_revision);
+    jobs_txn_adopt(&txn, &c->client, job);
+    if (jobs_is_disowned(job)) {
+        jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(c->name, "stop"), NULL);
+    }
+    send_txn(c, &txn);
 }
 
 static void request_drain(struct jobs_control *c) {
@@ -231,6 +261,8 @@ static void decide(struct jobs_control *c) {
         request_stop(c, job);
     } else if (c->action == JOBS_MOVE) {
         request_move(c, job);
+    } else if (c->action == JOBS_ADOPT) {
+        request_adoption(c, job);
     } else {
         request_start(c, job);
     }
@@ -271,6 +303,9 @@ static void control_step(struct client_op *op) {
         return;
     }
 
+    if (!jobs_await_client(op, &c->whoami, &c->client)) {
+        return;
+    }
     if (c->request) {
         if (!take_response(c)) {
             return;
@@ -312,6 +347,10 @@ struct client_op *jobs_control(struct client *client, struct client_op *parent,
     if (params->signer) {
         c->signer = *params->signer;
         c->has_signer = true;
+    }
+
+    if (params->action == JOBS_ADOPT) {
+        (void)client_op_replace(&c->op, &c->whoami, jobs_whoami(&c->op));
     }
 
     c->action = params->action;

@@ -124,6 +124,7 @@ static int apply_spec(struct jobs_job *job, const struct space_row *row) {
 
     job->halts = jobs_setting(&job->job.spec, "halt", NULL) != NULL;
     job->finished = false;
+    job->owner_check = (struct jobs_owner_check){0};
     clear_admission(job);
     find_next_tick(job);
     return 0;
@@ -180,6 +181,20 @@ static void apply_request(struct jobs_request *request, const struct space_row *
     }
 }
 
+static void apply_stop(struct jobs_job *job, const struct space_row *row) {
+    struct jobs_refusal_record record;
+    job->has_stop = row->version != 0;
+    job->stop_revision = revision_of(row);
+    (void)jobs_record_decode(&jobs_refusal_schema, row->value, &record);
+    jobs_copy_text(job->stop_reason, sizeof(job->stop_reason), job->has_stop ? record.reason : NULL);
+}
+
+static void apply_owner(struct jobs_job *job, const struct space_row *row) {
+    (void)jobs_record_decode(&jobs_owner_schema, row->value, &job->client);
+    job->client_revision = revision_of(row);
+    job->owner_check = (struct jobs_owner_check){0};
+}
+
 /* Returns the rest of the key, or NULL if it lacks the prefix. */
 static char *after(char *key, const char *prefix) {
     if (strncmp(key, prefix, strlen(prefix)) != 0) {
@@ -191,7 +206,7 @@ static char *after(char *key, const char *prefix) {
 static bool has_no_keys(const struct jobs_job *job) {
     return job->revision == 0 && job->progress_revision == 0 && !job->has_stop && !job->has_owner &&
            job->update_revision == 0 && job->fallback_size == 0 && job->tasks.count == 0 && job->refusals.count == 0 &&
-           job->request.revision == 0 && job->approval.revision == 0;
+           job->request.revision == 0 && job->approval.revision == 0 && job->client_revision == 0;
 }
 
 static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const struct space_row *row,
@@ -222,7 +237,9 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
     } else if (strcmp(leaf, JOBS_APPROVAL_LEAF) == 0) {
         apply_request(&job->approval, row);
     } else if (strcmp(leaf, "stop") == 0) {
-        job->has_stop = row->version != 0;
+        apply_stop(job, row);
+    } else if (strcmp(leaf, JOBS_OWNER_LEAF) == 0) {
+        apply_owner(job, row);
     } else if (strcmp(leaf, "owner") == 0) {
         job->has_owner = row->version != 0;
     } else if (task) {

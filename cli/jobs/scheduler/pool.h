@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/lib/core/op.h"
+#include "node/wire/job_owner.h"
 #include "node/wire/job_request.h"
 #include "cli/jobs/scheduler/table.h"
 
@@ -62,6 +63,14 @@ struct jobs_admission {
     uint32_t *offsets; /* of its entries */
 };
 
+/* An agent's own knowledge of the rights of a job's owner. It is cleared when the job or its owner changes. */
+struct jobs_owner_check {
+    bool is_pending;                /* the request in progress will decide it */
+    uint64_t sent_ms;               /* of the last request; 0: there was none */
+    uint64_t confirmed_until_ms;    /* attempts may start and publish until then */
+    char excess[JOBS_MESSAGE_SIZE]; /* why the job must be stopped, or "" */
+};
+
 struct jobs_job {
     char name[JOBS_NAME_SIZE];
     uint64_t revision; /* of its specification; 0: there is none */
@@ -74,8 +83,12 @@ struct jobs_job {
     bool halts;           /* the first failed task stops it */
     struct jobs_progress progress;
     uint64_t progress_revision;
-    uint64_t next_tick_ms; /* CLIENT_NEVER unless it is periodic and its schedule has been started */
-    bool has_stop, has_owner;
+    uint64_t next_tick_ms;    /* CLIENT_NEVER unless it is periodic and its schedule has been started */
+    bool has_stop, has_owner; /* the latter: the key of its attached submitter exists */
+    uint64_t stop_revision;
+    char stop_reason[JOBS_MESSAGE_SIZE]; /* "" unless it was stopped because it exceeds its owner's rights */
+    struct jobs_owner_record client;     /* see jobs_owner_of */
+    uint64_t client_revision;
     struct jobs_update_record update;
     uint64_t update_revision;
     uint8_t *fallback; /* a signed specification */
@@ -92,6 +105,7 @@ struct jobs_job {
     uint64_t finished_ms;
     /* Working state of the agent that owns the view: */
     struct jobs_admission admission;
+    struct jobs_owner_check owner_check;
     uint64_t task_ms; /* since when a pool task has been due; 0: none is */
 };
 
@@ -149,6 +163,11 @@ static inline bool jobs_is_updating(const struct jobs_job *job) {
 }
 static inline bool jobs_was_rolled_back(const struct jobs_job *job) {
     return job->update.failure[0] != '\0' && job->update.generation + 1 == job->job.spec.generation;
+}
+/* NULL if no record names the owner of this specification, as after a submission by release 0.9.0. */
+const struct jobs_owner_record *jobs_owner_of(const struct jobs_job *job);
+static inline bool jobs_is_disowned(const struct jobs_job *job) {
+    return job->stop_reason[0] != '\0';
 }
 /* Whether the job has tasks that are still to get a record. */
 bool jobs_has_unopened(const struct jobs_job *job);

@@ -1,6 +1,6 @@
 /* The end of an attempt. One transaction under the claim commits its result. Only then are its outputs moved to their
  * names, so no other attempt can publish any. A move removes its source, so an agent that takes over the publication
- * repeats none. */
+ * repeats none. If tasks may collide, all names are claimed before the first move. */
 #include <inttypes.h>
 
 #include "crypto/errors.h"
@@ -12,6 +12,7 @@
 #define QUICK_FAILURE_MS 10000 /* an instance that ends sooner has failed quickly */
 #define QUICK_FAILURES_TO_MOVE 3
 #define FALSE_STARTS_MAX 10 /* of a task that no agent could start, because it may be the cause */
+#define EXCEEDS_RIGHTS "exceeds the rights of the job's owner"
 #define BACKOFF_FIRST_MS 250
 #define BACKOFF_DOUBLINGS_MAX 7 /* 32 seconds */
 
@@ -47,7 +48,8 @@ static void record_stop(const struct jobs_attempt *attempt, const struct jobs_sp
     const bool lacks_state =
         spec->movable && attempt->result.failed && !attempt->result.state_stored && !attempt->result.not_started;
     if (!lacks_state || attempt->stop == JOBS_STOP_LOST) {
-        jobs_copy_text(record->message, sizeof(record->message), jobs_stop_text(attempt->stop));
+        jobs_copy_text(record->message, sizeof(record->message),
+                       attempt->exceeds_rights ? "stopped because it " EXCEEDS_RIGHTS : jobs_stop_text(attempt->stop));
     }
 }
 
@@ -132,30 +134,57 @@ static void write_task(struct jobs_agent *a, struct jobs_attempt *attempt, const
 
 /* ---- outputs ---------------------------------------------------------------------------------------------------- */
 
-static void move_output(struct jobs_agent *a, struct jobs_attempt *attempt, const char *pattern) {
-    const struct jobs_path files =
-        jobs_attempt_files(&attempt->start.job.spec, "task", attempt->start.task, attempt->start.token);
-    const struct jobs_path staged = jobs_path("%sout/%" PRIu32, files.text, attempt->published);
-    char name[CLIENT_NAME_MAX + 1];
+/* The pattern of the next output whose name must be claimed, or NULL. */
+static const char *next_to_claim(const struct jobs_attempt *attempt) {
+    const struct jobs_spec *spec = &attempt->start.job.spec;
+    if (!jobs_outputs_may_collide(spec)) {
+        return NULL;
+    }
+    return jobs_string_at(spec->outputs, attempt->claimed);
+}
+
+/* Returns false if memory runs out. A name that is too long becomes empty, so that its request fails. */
+static bool output_name(const struct jobs_start *start, uint32_t index, char out[CLIENT_NAME_MAX + 1]) {
     struct buf path;
     buf_init(&path, SIZE_MAX);
-    placeholder_expand(pattern, attempt->start.item, jobs_is_template(&attempt->start.job.spec), &path);
-    if (path.error || !name_escape_unless_text((const char *)path.bytes, name, sizeof(name))) {
-        name[0] = '\0'; /* the request fails */
+    placeholder_expand(jobs_string_at(start->job.spec.outputs, index), start->item, jobs_is_template(&start->job.spec),
+                       &path);
+    const bool is_complete = !path.error;
+    if (!is_complete || !name_escape_unless_text((const char *)path.bytes, out, CLIENT_NAME_MAX + 1)) {
+        out[0] = '\0';
+    }
+    buf_release(&path);
+    return is_complete;
+}
+
+/* Starts the next claim or move. Returns NULL if memory runs out. */
+static struct client_op *continue_publishing(struct jobs_agent *a, const struct jobs_attempt *attempt) {
+    const struct jobs_start *start = &attempt->start;
+    const struct jobs_spec *spec = &start->job.spec;
+    const bool claims = next_to_claim(attempt) != NULL;
+    const uint32_t index = claims ? attempt->claimed : attempt->published;
+    char name[CLIENT_NAME_MAX + 1];
+    if (!output_name(start, index, name)) {
+        return NULL;
     }
 
+    const bool is_directory = name[0] != '\0' && name[strlen(name) - 1] == '/';
+    const struct jobs_path files = jobs_attempt_files(spec, "task", start->task, start->token);
+    const struct jobs_path staged = jobs_path("%sout/%" PRIu32 "%s", files.text, index, is_directory ? "/" : "");
+    const struct jobs_claimant claimant = {jobs_files(spec->pool, spec->name, spec->id), start->task, spec->has_items};
+    if (claims && is_directory) {
+        return jobs_claim_files(&a->op, &claimant, staged.text, name);
+    }
+    if (claims) {
+        return jobs_claim_output(&a->op, &claimant, name);
+    }
+    if (is_directory) {
+        return jobs_move_files(&a->op, staged.text, name);
+    }
     const struct client_message request = {
         .kind = CLIENT_COPY,
         .u.copy = {.from = client_text_of(staged.text), .to = client_text_of(name), .moves = true}};
-    if (path.error) {
-        (void)client_op_replace(&a->op, &attempt->move, NULL);
-    } else if (name[0] != '\0' && name[strlen(name) - 1] == '/') {
-        (void)client_op_replace(&a->op, &attempt->move,
-                                jobs_move_files(&a->op, jobs_path("%s/", staged.text).text, name));
-    } else {
-        (void)client_op_replace(&a->op, &attempt->move, client_file_request(a->op.client, &a->op, &request, NULL));
-    }
-    buf_release(&path);
+    return client_file_request(a->op.client, &a->op, &request, NULL);
 }
 
 /* ERR_STALE is temporary: the move raced with an earlier move of the same output, which may have succeeded. */
@@ -164,17 +193,25 @@ static bool is_permanent(int status) {
            status == ERR_NOT_FOUND || status == ERR_ENCRYPTED;
 }
 
+static void fail_publishing(struct jobs_attempt *attempt, const char *cause) {
+    attempt->result.failed = true;
+    jobs_copy_text(attempt->message, sizeof(attempt->message),
+                   jobs_path("cannot publish an output: %.200s", cause).text);
+}
+
 static void output_moved(struct jobs_agent *a, struct jobs_attempt *attempt) {
     const int status = attempt->move->status;
+    const bool was_claim = next_to_claim(attempt) != NULL;
     /* A move removes its source. If an earlier move may have been applied, a missing source counts as success. */
-    if (status == 0 || (status == ERR_NOT_FOUND && attempt->may_have_moved)) {
+    const bool was_moved_before = !was_claim && status == ERR_NOT_FOUND && attempt->may_have_moved;
+    if (was_claim && status == 0) {
+        attempt->claimed++;
+    } else if (status == 0 || was_moved_before) {
         attempt->published++;
-    } else if (is_permanent(status)) {
-        attempt->result.failed = true;
-        jobs_copy_text(attempt->message, sizeof(attempt->message),
-                       jobs_path("cannot publish an output: %.200s", client_op_error(attempt->move)).text);
+    } else if (is_permanent(status) || (was_claim && status == ERR_EXISTS)) {
+        fail_publishing(attempt, client_op_error(attempt->move));
     } else {
-        attempt->may_have_moved = true;
+        attempt->may_have_moved |= !was_claim;
         attempt->slot.retry_at_ms = a->now_ms + JOBS_RETRY_MS;
     }
     client_op_free(attempt->move);
@@ -189,6 +226,11 @@ static void publish(struct jobs_agent *a, struct jobs_attempt *attempt, const st
     }
 
     const char *pattern = jobs_string_at(attempt->start.job.spec.outputs, attempt->published);
+    if (pattern && attempt->exceeds_rights) {
+        client_op_free(attempt->move);
+        attempt->move = NULL;
+        fail_publishing(attempt, "the task " EXCEEDS_RIGHTS);
+    }
     if (attempt->result.failed) {
         record.phase = JOBS_FAILED;
         record.failures++;
@@ -197,14 +239,17 @@ static void publish(struct jobs_agent *a, struct jobs_attempt *attempt, const st
     } else if (!pattern) {
         record.phase = JOBS_SUCCEEDED;
         write_task(a, attempt, job, task, &record);
-    } else if (!attempt->move && jobs_is_due(a, attempt->slot.retry_at_ms)) {
-        move_output(a, attempt, pattern);
+    } else if (!attempt->move && jobs_is_within_rights(a, job) && jobs_is_due(a, attempt->slot.retry_at_ms)) {
+        (void)client_op_replace(&a->op, &attempt->move, continue_publishing(a, attempt));
     }
 }
 
 void jobs_commit(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                  const struct jobs_task *task) {
     struct jobs_task_record record = task->record;
+    if (jobs_awaits_disowning(job)) {
+        return; /* the result could finish the job, whose observers would then miss the reason */
+    }
     if (record.phase == JOBS_PUBLISHING && attempt->bytes.size == 0) {
         record.lease = 0; /* the job is not admitted here, so another agent must publish */
         write_task(a, attempt, job, task, &record);

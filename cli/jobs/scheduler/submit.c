@@ -23,12 +23,13 @@ struct jobs_submit {
     struct client_op op;
     enum submit_state state;
     struct jobs_spec spec;
-    struct buf strings, list, targets; /* to which the specification points */
+    struct buf strings, list, targets, needs; /* to which the specification points */
     struct identity signer;
     bool all;
     uint64_t healthy_ms;
     struct jobs_pool pool; /* only the keys of this job and of the agents that the submission depends on */
-    struct client_op *request, *listings[LISTINGS], *status;
+    struct client_op *request, *listings[LISTINGS], *status, *whoami;
+    struct access_record client; /* the submitter, if the job gets an owner */
     uint32_t reads;
     uint64_t replaces; /* the revision of the specification that this one updates, or 0 */
     struct jobs_submission result;
@@ -71,16 +72,26 @@ static void read_job(struct jobs_submit *s) {
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
-static void put_signed(const struct jobs_submit *s, struct jobs_txn *txn, const char *leaf,
-                       const struct jobs_spec *spec) {
+/* Only the signature and the name of the result are valid. */
+static struct jobs_signed put_signed(const struct jobs_submit *s, struct jobs_txn *txn, const char *leaf,
+                                     const struct jobs_spec *spec) {
+    struct jobs_signed job;
     struct buf record;
     buf_init(&record, SPACE_VALUE_MAX);
     jobs_spec_sign(spec, &s->signer, &record);
     if (!txn->data.error) {
         txn->data.error = record.error;
     }
-    jobs_txn_put_bytes(txn, jobs_key(spec->name, leaf), &(const struct space_bytes){record.bytes, record.size});
+    const struct space_bytes bytes = {record.bytes, record.size};
+    jobs_txn_put_bytes(txn, jobs_key(spec->name, leaf), &bytes);
+    (void)jobs_signed_decode(bytes, &job);
     buf_release(&record);
+    return job;
+}
+
+/* The attempts of an earlier specification may need rights, even if this one does not. */
+static bool gets_owner(const struct jobs_spec *spec) {
+    return spec->kind != JOBS_BATCH || jobs_needs_rights(spec);
 }
 
 /* Any member can write the space, so the submitter relies only on a job that it has signed itself, for this place. */
@@ -126,7 +137,9 @@ static bool find_last_good(const struct jobs_submit *s, const struct jobs_job *o
     return is_own(s, out);
 }
 
-static void guard_update(struct jobs_submit *s, const struct jobs_job *old, struct jobs_txn *txn) {
+/* Sets *ret_fallback if the update gets one. */
+static void guard_update(struct jobs_submit *s, const struct jobs_job *old, struct jobs_txn *txn,
+                         struct jobs_signed *ret_fallback) {
     const struct jobs_update_record update = {.generation = s->spec.generation, .healthy_ms = s->healthy_ms};
     struct jobs_signed good = {0};
 
@@ -139,7 +152,7 @@ static void guard_update(struct jobs_submit *s, const struct jobs_job *old, stru
     }
     if (s->result.rolls_back) {
         good.spec.generation = s->spec.generation + 1;
-        put_signed(s, txn, "fallback", &good.spec);
+        *ret_fallback = put_signed(s, txn, "fallback", &good.spec);
     } else {
         jobs_txn_keys(txn, SPACE_REMOVE, SPACE_ONE, jobs_key(old->name, "fallback"), NULL);
     }
@@ -148,6 +161,7 @@ static void guard_update(struct jobs_submit *s, const struct jobs_job *old, stru
 static void write_job(struct jobs_submit *s) {
     const struct jobs_spec *spec = &s->spec;
     const struct jobs_job *old = jobs_find_job(&s->pool, spec->name);
+    struct jobs_signed fallback = {0};
     struct jobs_txn txn;
 
     jobs_txn_init(&txn);
@@ -156,6 +170,7 @@ static void write_job(struct jobs_submit *s) {
     if (old && s->result.unchanged) {
         s->spec.generation = old->job.spec.generation;
         jobs_txn_if(&txn, jobs_key(spec->name, "stop"), 0);
+        jobs_txn_adopt(&txn, &s->client, old);
         if (jobs_was_rolled_back(old)) {
             jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "update"), NULL);
         }
@@ -164,10 +179,13 @@ static void write_job(struct jobs_submit *s) {
     }
 
     if (old && spec->kind == JOBS_SERVICE) {
-        guard_update(s, old, &txn);
+        guard_update(s, old, &txn, &fallback);
     }
 
-    put_signed(s, &txn, "spec", spec);
+    const struct jobs_signed job = put_signed(s, &txn, "spec", spec);
+    if (gets_owner(spec)) {
+        jobs_txn_put_owner(&txn, &s->client, &job, &fallback);
+    }
     jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "stop"), NULL);
     if (s->replaces == 0) {
         jobs_txn_if(&txn, jobs_key(spec->name, "progress"), 0);
@@ -227,6 +245,29 @@ static void select_targets(struct jobs_submit *s) {
     }
 }
 
+static bool needs_new_rules(const struct jobs_submit *s) {
+    static const uint8_t local[ACCESS_KEY_SIZE];
+    const struct jobs_spec *spec = &s->spec;
+    const bool may_lose_rights = jobs_needs_rights(spec) && memcmp(s->client.key, local, sizeof(local)) != 0;
+    const bool has_runs_with_inputs = spec->kind == JOBS_PERIODIC && spec->inputs.size > 0;
+    return may_lose_rights || has_runs_with_inputs || jobs_outputs_may_collide(spec);
+}
+
+/* Keeps the job from agents that would run it with weaker rules. Any other job can run on them during an upgrade. */
+static void add_need(struct jobs_submit *s) {
+    if (!needs_new_rules(s) || jobs_strings_contain(s->spec.needs, JOBS_FEATURE_0_10)) {
+        return;
+    }
+    buf_append(&s->needs, s->spec.needs.bytes, s->spec.needs.size);
+    buf_append(&s->needs, JOBS_FEATURE_0_10, sizeof(JOBS_FEATURE_0_10));
+    s->spec.needs = (struct space_bytes){s->needs.bytes, s->needs.size};
+    if (s->needs.error) {
+        client_op_fail_as(&s->op, NULL);
+    } else if (jobs_spec_refusal(&s->spec)) {
+        client_op_fail(&s->op, ERR_INVALID, "job %s: %s", s->spec.name, jobs_spec_refusal(&s->spec));
+    }
+}
+
 static void choose_generation(struct jobs_submit *s, uint64_t revision) {
     const struct jobs_job *old = jobs_table_find(&s->pool.jobs, s->spec.name);
     if (old && (!old->readable || old->job.spec.kind == JOBS_BATCH || old->job.spec.kind != s->spec.kind)) {
@@ -260,6 +301,7 @@ static void reading_ended(struct jobs_submit *s) {
     if (s->all) {
         select_targets(s);
     }
+    add_need(s);
     if (s->op.status != CLIENT_PENDING) {
         return;
     }
@@ -313,7 +355,7 @@ static void submit_step(struct client_op *op) {
     if (rc != 0) {
         return;
     }
-    if (!take_listings(s)) {
+    if (!take_listings(s) || !jobs_await_client(op, &s->whoami, &s->client)) {
         return;
     }
     if (!has_no_space && !client_op_await(op, s->request)) {
@@ -338,6 +380,7 @@ static void submit_release(struct client_op *op) {
     buf_release(&s->strings);
     buf_release(&s->list);
     buf_release(&s->targets);
+    buf_release(&s->needs);
 }
 
 /* Makes the specification independent of the caller's memory. */
@@ -350,6 +393,7 @@ static int copy_spec(struct jobs_submit *s, const struct jobs_spec *given) {
     buf_init(&s->strings, SIZE_MAX);
     buf_init(&s->list, SIZE_MAX);
     buf_init(&s->targets, SIZE_MAX);
+    buf_init(&s->needs, SIZE_MAX);
     jobs_copy_lists(lists, COUNT_OF(lists), &s->strings);
     buf_append(&s->list, given->list.bytes, given->list.size);
     spec->list = (struct space_bytes){s->list.bytes, s->list.size > JOBS_INLINE_LIST_MAX ? 0 : s->list.size};
@@ -391,9 +435,12 @@ struct client_op *jobs_submit(struct client *client, struct client_op *parent,
     const char *refusal = submit_refusal(&s->spec, error);
     if (refusal) {
         client_op_fail(&s->op, ERR_INVALID, "job %s: %s", s->spec.name, refusal);
-    } else {
-        read_job(s);
+        return &s->op;
     }
+    if (gets_owner(&s->spec)) {
+        (void)client_op_replace(&s->op, &s->whoami, jobs_whoami(&s->op));
+    }
+    read_job(s);
     return &s->op;
 }
 

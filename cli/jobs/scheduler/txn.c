@@ -137,3 +137,50 @@ struct client_op *jobs_put_file(struct client_op *parent, const char *name, cons
                                            .u.put = {.name = client_text_of(name), .size = content->size}};
     return client_file_request(parent->client, parent, &request, content);
 }
+
+struct client_op *jobs_whoami(struct client_op *parent) {
+    const struct client_message request = {.kind = CLIENT_WHOAMI};
+    const struct client_call_params params = {.request = &request, .verb = "whoami", .failover_ms = FAILOVER_MS};
+    return client_call(parent->client, parent, &params);
+}
+
+bool jobs_take_client(struct client_op *call, struct access_record *out) {
+    const struct client_message *response;
+    struct rows_reader rows;
+    if (client_call_next(call, &response, &rows) != 0 || response->kind != CLIENT_RECORDS_REPLY) {
+        return false;
+    }
+    return rows_next(&rows, out) == 0;
+}
+
+bool jobs_await_client(struct client_op *op, struct client_op **slot, struct access_record *out) {
+    if (!*slot) {
+        return true;
+    }
+    if (!client_op_await(op, *slot)) {
+        return false;
+    }
+    if (!jobs_take_client(*slot, out)) {
+        client_op_fail_protocol(op);
+        return false;
+    }
+    client_op_free(*slot);
+    *slot = NULL;
+    return true;
+}
+
+void jobs_txn_put_owner(struct jobs_txn *txn, const struct access_record *client, const struct jobs_signed *job,
+                        const struct jobs_signed *fallback) {
+    struct jobs_owner_record owner = {0};
+    memcpy(owner.key, client->key, sizeof(owner.key));
+    memcpy(owner.name, client->grant.name, sizeof(owner.name));
+    memcpy(owner.job, job->signature, sizeof(owner.job));
+    memcpy(owner.fallback, fallback->signature, sizeof(owner.fallback));
+    jobs_txn_put(txn, jobs_key(job->spec.name, JOBS_OWNER_LEAF), &jobs_owner_schema, &owner, 0);
+}
+
+void jobs_txn_adopt(struct jobs_txn *txn, const struct access_record *client, const struct jobs_job *job) {
+    struct jobs_signed fallback;
+    (void)jobs_signed_decode((struct space_bytes){job->fallback, job->fallback_size}, &fallback);
+    jobs_txn_put_owner(txn, client, &job->job, &fallback);
+}

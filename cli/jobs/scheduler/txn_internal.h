@@ -41,10 +41,47 @@ int jobs_swarm_id(struct client_op *op, struct client_op **slot, uint8_t out[SWA
 /* Stores a file. The response is a CLIENT_RESULT. */
 struct client_op *jobs_put_file(struct client_op *parent, const char *name, const struct buf *content);
 
+/* Requests the key, the name and the rights of the caller. */
+struct client_op *jobs_whoami(struct client_op *parent);
+/* Takes the result of that request, and clears the slot. Returns whether the slot is clear. A failure fails `op`. */
+bool jobs_await_client(struct client_op *op, struct client_op **slot, struct access_record *out);
+/* Takes the only row of the RECORDS_REPLY with which a call has succeeded. Returns false if it has none. */
+bool jobs_take_client(struct client_op *call, struct access_record *out);
+/* Makes the client the owner of the job with these signatures. `fallback` is zeroed if there is none. */
+void jobs_txn_put_owner(struct jobs_txn *txn, const struct access_record *client, const struct jobs_signed *job,
+                        const struct jobs_signed *fallback);
+/* The same for a stored job. */
+void jobs_txn_adopt(struct jobs_txn *txn, const struct access_record *client, const struct jobs_job *job);
+
+/* once_file.c: stores a file unless it exists, and reads it if it does. With NULL as `content`, it only reads. */
+struct client_op *jobs_once_file(struct client_op *parent, const char *name, const struct buf *content);
+/* The stored content, after a success. */
+const struct buf *jobs_once_content(const struct client_op *op);
+
+/* output_claim.c */
+struct jobs_claimant {
+    struct jobs_path files; /* of the job */
+    uint64_t task;
+    bool has_item;
+};
+/* Reserves the name of an output for a task. ERR_EXISTS, with a message for the user, if another task has it. */
+struct client_op *jobs_claim_output(struct client_op *parent, const struct jobs_claimant *claimant, const char *name);
+
+/* disown.c: writes why the job exceeds these rights of its owner, and returns whether it does. `rights` may be NULL. */
+bool jobs_explain_excess(const struct jobs_spec *spec, const char *owner, const struct access_rights *rights,
+                         char out[JOBS_MESSAGE_SIZE]);
+/* Stops a job for that reason, and revokes the grants of its attempts if the caller is an admin. ERR_PRECONDITION if
+ * the job, its owner or its stop has changed since this view. */
+struct client_op *jobs_disown(struct client_op *parent, const struct jobs_pool *pool, const struct jobs_job *job,
+                              const char *reason);
+
 /* cleanup.c: removes the files with this prefix, or only those that sort before `before`. */
 struct client_op *jobs_purge(struct client *client, struct client_op *parent, const char *prefix, const char *before);
 /* Moves the files with the prefix `from` to the prefix `to`. A repetition moves those that remain. */
 struct client_op *jobs_move_files(struct client_op *parent, const char *from, const char *to);
+/* Claims the names to which that would move them. */
+struct client_op *jobs_claim_files(struct client_op *parent, const struct jobs_claimant *claimant, const char *from,
+                                   const char *to);
 /* Removes the records and the files of a finished job. ERR_PRECONDITION if the job has changed since this view. */
 struct client_op *jobs_erase(struct client_op *parent, const struct jobs_pool *pool, const struct jobs_job *job);
 /* The revision of a successful removal's last transaction. An older view still shows a part of the job. */

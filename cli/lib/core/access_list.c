@@ -35,10 +35,10 @@ int client_list_access_next(struct client_op *op, void *ret_row) {
     return 0;
 }
 
-struct client_op *client_list_access(struct client *client, enum client_kind kind) {
+struct client_op *client_list_access(struct client *client, struct client_op *parent, enum client_kind kind) {
     static const struct client_op_type type = {.step = list_step};
     CHECK(kind == CLIENT_INVITES || kind == CLIENT_RECORDS);
-    struct access_list *l = client_op_new(client, NULL, &type, sizeof(*l));
+    struct access_list *l = client_op_new(client, parent, &type, sizeof(*l));
     if (!l) {
         return NULL;
     }

@@ -34,7 +34,7 @@ uint32_t client_endpoints(const struct client *client, struct client_endpoint ou
 uint64_t client_endpoints_revision(const struct client *client);
 
 /* Lists all tickets (CLIENT_INVITES) or all remote clients (CLIENT_RECORDS). Returns NULL if memory runs out. */
-struct client_op *client_list_access(struct client *client, enum client_kind kind);
+struct client_op *client_list_access(struct client *client, struct client_op *parent, enum client_kind kind);
 /* Takes the next struct client_ticket or struct access_record. Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. */
 int client_list_access_next(struct client_op *op, void *ret_row);
 

@@ -69,6 +69,7 @@ static const struct row {
     [CLIENT_SPACE_STAT] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
     [CLIENT_SPACE_RAISE] = {NAMED, ACCESS_WRITE, {FIELD(space.name)}},
     [CLIENT_SPACE_TERM] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
+    [CLIENT_JOB_OWNER] = {NAMED, ACCESS_WRITE, {FIELD(space.name)}},
     [CLIENT_SPACE_COMPACT] = {NAMED, ACCESS_WRITE, {FIELD(space.name)}},
     [CLIENT_COMMIT] = {ANY_NAMES, ACCESS_WRITE, {0}},
     [CLIENT_STATUS] = {SWARM, ACCESS_READ, {0}},

@@ -2,13 +2,14 @@
 import { api } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { dateTime, visible } from '../lib/format.js';
+import { dialogFooter, openDialog } from '../ui/dialog.js';
 import { choiceField, linesField, textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
 import { showSecrets } from '../ui/secret.js';
 import { table } from '../ui/table.js';
 import { button, muted } from '../ui/widgets.js';
 
-/** @import { Client, Invitation } from '../lib/types.js' */
+/** @import { Client, Invitation, JobReview } from '../lib/types.js' */
 
 const ACCESS = { read: 'Read', write: 'Read and write', admin: 'Admin', monitor: 'Status and metrics only' };
 
@@ -31,6 +32,26 @@ function rightsOf({ access, prefixes, write_prefixes: writePrefixes }) {
 }
 
 /**
+ * Follows a change of a client, and shows the jobs that it concerns.
+ * @param {JobReview} review
+ * @param {() => void} close
+ * @param {() => void} onChange
+ */
+function showJobs({ jobs, jobs_complete: isComplete }, close, onChange) {
+    close();
+    onChange();
+    if (jobs.length === 0 && isComplete) {
+        return;
+    }
+    openDialog('Jobs',
+        h('ul', {}, jobs.map(({ pool, name, reason }) => h('li', {}, h('code', {}, name), ` of pool ${pool} `,
+            reason ? `was stopped: ${visible(reason)}.` : 'continues, because its owner is unknown.'))),
+        !isComplete && h('p', {}, 'Not all pools could be read. Agents stop the jobs that exceed the rights.'),
+        h('p', {}, 'To keep a job, read it, and run ', h('code', {}, 'shoal job adopt NAME --pool POOL'), '.'),
+        dialogFooter('Close'));
+}
+
+/**
  * @param {Client} client
  * @param {() => void} onChange
  */
@@ -42,7 +63,8 @@ function editRights(client, onChange) {
             h('p', {}, 'The client keeps its key. Its own ticket and the tickets that it has created are revoked.'),
         ],
         confirm: 'Save',
-        submit: values => api.patch('clients', { name: client.name, ...rightsOf(values) }).then(onChange),
+        submit: async (values, close) =>
+            showJobs(await api.patch('clients', { name: client.name, ...rightsOf(values) }), close, onChange),
     });
 }
 
@@ -87,10 +109,11 @@ export function createClient(onChange) {
 function confirmRevoke({ name }, onChange) {
     openForm({
         title: `Revoke ${visible(name)}`,
-        body: h('p', {}, 'Every node disconnects this client. The tickets that it has created are revoked too.'),
+        body: h('p', {}, 'Every node disconnects this client. The tickets that it has created are revoked too, '
+            + 'and its jobs stop if they use files, grants or a service name.'),
         confirm: 'Revoke',
         danger: true,
-        submit: () => api.delete('clients', { name }).then(onChange),
+        submit: async (_, close) => showJobs(await api.delete('clients', { name }), close, onChange),
     });
 }
 

@@ -27,6 +27,8 @@ function summary(job) {
         ['Command', h('code', {}, visible(commandLine(job.command)))],
         ['Schedule', job.schedule && `${job.schedule}, next at ${dateTime(job.next)}`],
         ['Submitted', dateTime(job.submitted)],
+        ['Owner', job.owner && visible(job.owner)],
+        ['Stopped because', job.disowned && visible(job.obstacle ?? '')],
         ['Tasks', taskCounts(job)],
         ['Waiting', job.counts.pending > 0 && obstacles.length > 0 && obstacles.map(text => h('p', {}, text))],
     ]);

@@ -87,6 +87,7 @@
 /** @typedef {{id: string, by: number, by_name: string, expires: string, uses: number, over: boolean}} TicketBase */
 /** @typedef {TicketBase & {client?: {name: string, access: string}}} Ticket */
 /** @typedef {{ticket: string, command: string, expires: string}} Invitation */
+/** @typedef {{jobs: {pool: string, name: string, reason: string | null}[], jobs_complete: boolean}} JobReview */
 
 /**
  * @typedef {object} Bucket
@@ -133,6 +134,9 @@
  * @property {string[]} command
  * @property {string | null} submitted
  * @property {Record<string, number>} counts
+ * @property {string | null} owner
+ * @property {boolean} disowned
+ * @property {string | null} obstacle
  * @property {string} [schedule]
  * @property {string | null} [next]
  */

@@ -1,0 +1,146 @@
+/* Decides from names which inputs are code. A command can run any file in ways that no rule finds, so the submitter
+ * prints the result, --pin adds to it, and an input that follows its name is never executable. */
+#include "cli/jobs/input_program.h"
+
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "crypto/prefix.h"
+
+#define DIGITS "0123456789"
+
+static const char *const extensions[] = {"awk", "bash", "class", "jar", "jl",  "js",    "lua", "mjs", "mk",
+                                         "php", "pl",   "pm",    "py",  "pyc", "pyz",   "r",   "rb",  "sed",
+                                         "sh",  "so",   "tcl",   "whl", "zsh", "ipynb", NULL};
+
+/* The first operand of these is a program. A version may follow the name. */
+static const char *const launchers[] = {".",     "source", "exec",    "env",   "nice", "nohup", "timeout", "time",
+                                        "xargs", "if",     "then",    "else",  "do",   "while", "!",       "{",
+                                        "sh",    "bash",   "dash",    "ksh",   "zsh",  "awk",   "gawk",    "make",
+                                        "perl",  "python", "pypy",    "ruby",  "node", "deno",  "php",     "lua",
+                                        "java",  "julia",  "Rscript", "tclsh", NULL};
+
+static const char *base_name(const char *path) {
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}
+
+static bool has_program_name(const char *path) {
+    const char *dot = strrchr(base_name(path), '.');
+    for (const char *const *extension = extensions; dot && *extension; extension++) {
+        if (strcasecmp(dot + 1, *extension) == 0) {
+            return true;
+        }
+    }
+    return strcasecmp(base_name(path), "Makefile") == 0;
+}
+
+static bool is_launcher(const char *word) {
+    const char *base = base_name(word);
+    for (const char *const *launcher = launchers; *launcher; launcher++) {
+        if (!starts_with(base, *launcher)) {
+            continue;
+        }
+        const char *version = base + strlen(*launcher);
+        if (version[strspn(version, DIGITS ".")] == '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the program is still to come after this word: an option, its number, a variable or a launcher. */
+static bool precedes_program(const char *word) {
+    const bool is_variable = word[strcspn(word, "=/{( ")] == '=';
+    return word[0] == '-' || strspn(word, DIGITS) > 0 || is_variable || is_launcher(word);
+}
+
+static bool names_input(const char *word, const char *name) {
+    const size_t size = strlen(name) - input_is_directory(name);
+    static const char *const starts[] = {"./", "$PWD/", "${PWD}/", NULL};
+    for (const char *const *start = starts; *start; start++) {
+        if (starts_with(word, *start)) {
+            word += strlen(*start);
+        }
+    }
+    return strncmp(word, name, size) == 0 && (word[size] == '\0' || word[size] == '/');
+}
+
+/* Reads a word of a shell's script without its quotes. Returns its end. */
+static const char *read_word(const char *at, char out[SHOAL_NAME_MAX + 1]) {
+    size_t size = 0;
+    char quote = '\0';
+    for (; *at != '\0' && (quote != '\0' || !strchr(" \t\n;&|()`<>", *at)); at++) {
+        if (*at == quote) {
+            quote = '\0';
+        } else if (quote == '\0' && (*at == '\'' || *at == '"')) {
+            quote = *at;
+        } else if (size < SHOAL_NAME_MAX) {
+            out[size++] = *at;
+        }
+    }
+    out[size] = '\0';
+    return at;
+}
+
+static bool script_runs(const char *script, const char *name) {
+    bool expects_program = true;
+    for (const char *at = script; *at != '\0';) {
+        char word[SHOAL_NAME_MAX + 1];
+        const char *end = read_word(at, word);
+        if (end == at) {
+            const bool is_redirection = at > script && *at == '&' && at[-1] == '>';
+            expects_program |= strchr("\n;&|(`", *at) && !is_redirection;
+            at++;
+            continue;
+        }
+        if (expects_program && names_input(word, name)) {
+            return true;
+        }
+        expects_program = expects_program && precedes_program(word);
+        at = end;
+    }
+    return false;
+}
+
+/* As in "sh -c" and "bash -ec", but not in "python -c". */
+static bool takes_script(const char *launcher, const char *option) {
+    const size_t size = strlen(launcher);
+    const bool is_shell = size >= strlen("sh") && strcmp(launcher + size - strlen("sh"), "sh") == 0;
+    return is_shell && option[0] == '-' && option[1] != '-' && strchr(option, 'c');
+}
+
+bool input_is_program(shoal_strings command, const char *name) {
+    const char *launcher = "";
+    if (has_program_name(name)) {
+        return true;
+    }
+    for (shoal_strings word = command; *word; word++) {
+        if (names_input(*word, name)) {
+            return true;
+        }
+        if (word[1] && takes_script(launcher, *word)) {
+            return script_runs(word[1], name);
+        }
+        if (!precedes_program(*word)) {
+            break;
+        }
+        if (is_launcher(*word)) {
+            launcher = *word;
+        }
+    }
+    return false;
+}
+
+/* Some disks make every file executable, so the mode of "today.csv" means nothing. */
+bool input_listing_has_program(const struct input_listing *listing) {
+    for (size_t i = 0; i < listing->count; i++) {
+        const struct input_member *member = &listing->members[i];
+        const bool is_executable = S_ISREG(member->mode) && (member->mode & S_IXUSR);
+        if (has_program_name(member->path) || (is_executable && !strchr(base_name(member->path), '.'))) {
+            return true;
+        }
+    }
+    return false;
+}
