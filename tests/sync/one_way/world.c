@@ -656,6 +656,11 @@ int main(int argc, char **argv) {
     for (uint64_t seed = first; seed < first + count; seed++) {
         run_seed(seed);
     }
+    /* Each has a coincidence that about one seed in 10,000 draws. */
+    static const uint64_t rare_seeds[] = {700537, 800454, 701229, 709168, 805998, 903913, 1001829};
+    for (size_t i = 0; argc == 1 && i < COUNT_OF(rare_seeds); i++) {
+        run_seed(rare_seeds[i]);
+    }
     (void)dprintf(report_fd,
                   "%" PRIu64 " seeds: %" PRIu64 " runs, %" PRIu64 " deletions, %" PRIu64 " moves, %" PRIu64
                   " held files, %" PRIu64 " last copies, %" PRIu64 " hidden edits, %" PRIu64 " convergences\n",
