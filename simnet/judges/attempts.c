@@ -1,6 +1,7 @@
 #include "simnet/judges/attempts.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/check.h"
 
@@ -30,6 +31,9 @@ struct judged_attempt *judged_job_start(struct judged_job *job, const struct jud
     struct judged_attempt *copy = malloc(sizeof(*copy)), *old;
     CHECK(copy);
     *ret_violation = NULL;
+    if (job->revoked_us != 0 && attempt->started_us > job->revoked_us + JUDGED_REVOCATION_US) {
+        *ret_violation = "it starts although its owner has lost the rights";
+    }
     SLIST_FOREACH(old, &job->attempts, link) {
         *ret_violation = *ret_violation ? *ret_violation : conflict(job, old, attempt);
     }
@@ -44,6 +48,49 @@ void judged_job_release(struct judged_job *job) {
         SLIST_REMOVE_HEAD(&job->attempts, link);
         free(a);
     }
+    for (struct judged_input *input; (input = SLIST_FIRST(&job->inputs)) != NULL;) {
+        SLIST_REMOVE_HEAD(&job->inputs, link);
+        free(input);
+    }
+}
+
+void judged_job_put_input(struct judged_job *job, const uint8_t version[JUDGED_VERSION_SIZE], uint64_t now_us) {
+    struct judged_input *input = calloc(1, sizeof(*input));
+    CHECK(input);
+    memcpy(input->version, version, sizeof(input->version));
+    input->acknowledged_us = now_us;
+    SLIST_INSERT_HEAD(&job->inputs, input, link);
+}
+
+static bool was_replaced_before(const struct judged_job *job, const uint8_t version[JUDGED_VERSION_SIZE],
+                                uint64_t at_us) {
+    const struct judged_input *input;
+    bool has_successor = false;
+    SLIST_FOREACH(input, &job->inputs, link) {
+        if (memcmp(input->version, version, sizeof(input->version)) == 0) {
+            return has_successor;
+        }
+        has_successor |= input->acknowledged_us < at_us;
+    }
+    return false; /* Its put had an unknown outcome. */
+}
+
+const char *judged_job_input(struct judged_job *job, struct judged_attempt *attempt,
+                             const uint8_t version[JUDGED_VERSION_SIZE]) {
+    const struct judged_attempt *other;
+    uint64_t run_began_us = attempt->started_us;
+    memcpy(attempt->input, version, sizeof(attempt->input));
+    attempt->has_input = true;
+    SLIST_FOREACH(other, &job->attempts, link) {
+        if (other->task != attempt->task) {
+            continue;
+        }
+        if (other->has_input && memcmp(other->input, version, sizeof(other->input)) != 0) {
+            return "two tries of a run have read different versions";
+        }
+        run_began_us = other->started_us;
+    }
+    return was_replaced_before(job, version, run_began_us) ? "a run reads a version from before its start" : NULL;
 }
 
 const struct judged_attempt *judged_job_last(const struct judged_job *job, uint64_t task) {

@@ -727,6 +727,9 @@
     X(jobs_expiry, "jobs-expiry", "moves, drains and retries of tasks after their job has expired")                    \
     X(jobs_starved, "jobs-starved", "a large service and a command beside a list that fills the pool")                 \
     X(jobs_runs, "jobs-runs", "runs and restarts that a client of the pool has forged or replayed")                    \
+    X(jobs_inputs, "jobs-inputs", "a file and a directory that are replaced between the runs and tries of a schedule") \
+    X(jobs_outputs, "jobs-outputs", "tasks that write one name, also on agents that crash while they publish")         \
+    X(jobs_owners, "jobs-owners", "jobs whose owner loses rights or is revoked, their adoption, and forged owners")    \
     X(jobs_trust, "jobs-trust", "jobs that a member has replayed, altered or signed, and each agent's reason")         \
     X(crowd, "crowd", "I13, I14, clients stall in the middle of a put, beside one that works")                         \
     X(retried, "retried", "I5, I6, requests with an idempotency key that are retried through another node")            \

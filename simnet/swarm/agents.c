@@ -28,7 +28,7 @@ struct sim_process {
     struct jobs_result result;
     struct event exit, ready;
     bool reported_ready;
-    struct client_op *upload;
+    struct client_op *download, *upload;
     LIST_ENTRY(sim_process) link;
 };
 
@@ -166,11 +166,36 @@ static void process_stop(struct sim_process *p, uint64_t grace_ms) {
     }
 }
 
+/* The process does not wait for its input. It tries again after an error, for as long as it lives. */
+static void fetch_input(struct sim_process *p) {
+    const struct jobs_spec *spec = &p->start->job.spec;
+    struct jobs_input_file file;
+    if (!p->job->input || p->judged->has_input) {
+        return;
+    }
+    if (!p->download) {
+        const struct jobs_path files = jobs_files(spec->pool, spec->name, spec->id);
+        p->download = jobs_run_input(p->agent->op->client, NULL, files.text, p->start->task, p->job->input);
+        CHECK(p->download);
+    } else if (p->download->status < 0) {
+        client_op_free(p->download);
+        p->download = NULL;
+        wake(p->agent, UPLOAD_RETRY_US);
+    } else if (p->download->status == 0) {
+        CHECK(jobs_run_input_next(p->download, &file));
+        const char *violation = judged_job_input(&p->job->judged, p->judged, file.version);
+        if (violation) {
+            swarm_fail(p->agent->pool->swarm, "job %s, task %" PRIu64 ": %s", spec->name, p->start->task, violation);
+        }
+    }
+}
+
 /* The content of an output is the token of its attempt. */
 static bool has_uploaded(struct sim_process *p) {
     const struct jobs_start *s = p->start;
+    const struct jobs_path files = jobs_attempt_files(&s->job.spec, "task", s->task, s->token);
     const struct jobs_path name =
-        jobs_path("%sout/0", jobs_attempt_files(&s->job.spec, "task", s->task, s->token).text);
+        p->job->shares_output ? jobs_path("%sout/0/%020d", files.text, 0) : jobs_path("%sout/0", files.text);
     uint8_t content[sizeof(uint64_t)];
     const struct client_message m = {.kind = CLIENT_PUT,
                                      .u.put = {.name = client_text_of(name.text), .size = sizeof(content)}};
@@ -249,10 +274,14 @@ static void serve(void *ctx, struct client_op *op) {
         }
     }
     LIST_FOREACH_SAFE(p, &a->processes, link, next) {
+        if (p->judged->alive) {
+            fetch_input(p);
+        }
         if (p->judged->alive && p->reported_ready != p->judged->ready) {
             p->reported_ready = p->judged->ready;
             jobs_attempt_ready(a->op, p->start, p->reported_ready);
         } else if (!p->judged->alive && has_uploaded(p)) {
+            client_op_free(p->download);
             client_op_free(p->upload);
             jobs_attempt_ended(a->op, p->start, &p->result);
             LIST_REMOVE(p, link);
@@ -330,7 +359,7 @@ static void adopt(struct sim_agent *a, struct sim_process *p) {
     const struct space_bytes checkpoint = {p->checkpoint.bytes, p->checkpoint.size};
     CHECK(jobs_agent_adopt(a->op, checkpoint, p->stop, &p->start) == 0);
     p->start->driver = p;
-    p->upload = NULL;
+    p->download = p->upload = NULL;
     p->reported_ready = p->judged->alive && p->judged->ready;
     jobs_attempt_ready(a->op, p->start, p->reported_ready);
 }
@@ -435,7 +464,7 @@ struct sim_job *sim_pool_add(struct sim_pool *pool, const struct sim_job *job) {
 
 struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const struct sim_job *job,
                                   const struct identity *signer) {
-    const struct jobs_path output = jobs_path("results/%s/{}", job->name);
+    const struct jobs_path output = jobs_path("results/%s/%s", job->name, job->shares_output ? "" : "{}");
     const struct jobs_path schedule = jobs_path("%s%c%c", job->schedule ? job->schedule : "", '\0', '\0');
     const struct jobs_path now = jobs_path("%" PRIu64, sim_now_us(pool->swarm->sim));
     const bool has_items = job->kind == JOBS_BATCH && job->count > 0;
@@ -447,6 +476,7 @@ struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const
         .environment = list_of(job->version ? job->version : now.text),
         .settings = list_of(job->setting),
         .selector = list_of(job->label),
+        .inputs = list_of(job->input),
         .outputs = list_of(job->has_output ? output.text : NULL),
         .schedule = {(const uint8_t *)schedule.text, job->schedule ? strlen(job->schedule) + 3 : 0},
         .reserves.cpu_milli = job->cpu_milli ? job->cpu_milli
@@ -465,6 +495,7 @@ struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const
     buf_init(&list, SIZE_MAX);
     for (uint32_t i = 0; i < (has_items ? job->count : 1); i++) {
         placeholder_expand(jobs_path("%020" PRIu32, i).text, NULL, false, &list);
+        buf_append(&list, (const uint8_t[JOBS_PIN_SIZE]){0}, job->input ? JOBS_PIN_SIZE : 0);
     }
     memcpy(spec.name, job->name, sizeof(spec.name));
     spec.list = (struct space_bytes){list.bytes, list.size};
@@ -475,6 +506,22 @@ struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const
     struct client_op *op = jobs_submit(c, NULL, &p);
     buf_release(&list);
     return op;
+}
+
+struct client_op *sim_input_put(struct sim_pool *pool, struct client *c, const struct sim_job *job) {
+    const bool is_directory = job->input[strlen(job->input) - 1] == '/';
+    const struct jobs_path name = jobs_path("%s%s", job->input, is_directory ? SIM_INPUT_MEMBER : "");
+    uint8_t content[sizeof(uint64_t)];
+    const struct client_message m = {.kind = CLIENT_PUT,
+                                     .u.put = {.name = client_text_of(name.text), .size = sizeof(content)}};
+    put_u64(content, sim_now_us(pool->swarm->sim));
+    return client_file_request(c, NULL, &m, &(const struct buf){.bytes = content, .size = sizeof(content)});
+}
+
+void sim_input_stored(struct sim_pool *pool, struct client_op *put, struct sim_job *job) {
+    const struct client_message *response;
+    CHECK(client_file_response(put, &response) == 0);
+    judged_job_put_input(&job->judged, response->u.result.version, sim_now_us(pool->swarm->sim));
 }
 
 struct client_op *sim_output_read(struct client *c, const struct sim_job *job, uint64_t task) {

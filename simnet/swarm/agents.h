@@ -12,6 +12,7 @@
 #include "simnet/swarm/swarm.h"
 
 #define SIM_POOL "sim"
+#define SIM_INPUT_MEMBER "data"
 #define SIM_JOBS_MAX 1100
 
 /* A job, and the behaviour of its processes. Zero is the default of every member. */
@@ -20,6 +21,8 @@ struct sim_job {
     enum jobs_kind kind;
     uint32_t count, tries; /* A batch with a count has items. */
     bool movable, exclusive, attached, has_output, all;
+    const char *input;  /* It follows this name. A directory holds the file SIM_INPUT_MEMBER. */
+    bool shares_output; /* With `has_output`: each task writes the output of task 0, as a file of a directory. */
     const char *schedule, *label;
     uint64_t cpu_milli, lifetime_ms;
     const char *version, *setting; /* Without a version, each submission differs from the last. */
@@ -78,6 +81,10 @@ struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const
  * or the error of the request, such as ERR_NOT_FOUND. */
 struct client_op *sim_output_read(struct client *c, const struct sim_job *job, uint64_t task);
 int sim_output_check(struct sim_pool *pool, struct client_op *read, const struct sim_job *job, uint64_t task);
+
+/* Replaces the job's input. sim_input_stored takes the put after its success. */
+struct client_op *sim_input_put(struct sim_pool *pool, struct client *c, const struct sim_job *job);
+void sim_input_stored(struct sim_pool *pool, struct client_op *put, struct sim_job *job);
 
 /* A start first kills the processes of an earlier run, and ends that run. */
 void sim_agent_start(struct sim_agent *a);

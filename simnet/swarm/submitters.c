@@ -3,11 +3,15 @@
  *   - Every batch finishes.
  *   - A task with retries succeeds, unless it is evicted JOBS_EVICTIONS_MAX times.
  *   - A task has an output if and only if it has succeeded.
- *   - Each service ends with the requested number of instances, all running its latest specification. */
+ *   - Each service ends with the requested number of instances, all running its latest specification.
+ *   - The service of a revoked client ends without an instance. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/core/files.h"
+#include "cli/lib/core/remote.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "simnet/swarm/agents.h"
 #include "simnet/swarm/space_load.h"
@@ -18,15 +22,24 @@
 #define TASKS_MAX 8
 #define INSTANCES_MAX 3
 #define SUSPEND_MAX_MS 12000
+#define TICKET_MS 600000
 #define CUT_CHANCE_MAX 50000
 #define BATCH_LIFETIME_MS (UINT64_C(20) * 365 * 24 * 3600 * 1000) /* A batch expires by date, also by a wrong one. */
 
-enum { PLAIN_SERVICE, EXCLUSIVE_SERVICE, PERIODIC_JOB, FIRST_BATCH };
+enum { PLAIN_SERVICE, EXCLUSIVE_SERVICE, PERIODIC_JOB, OWNED_SERVICE, FIRST_BATCH };
+
+/* One client after another logs in, takes over OWNED_SERVICE, and is revoked. */
+enum owner_state { OWNER_ABSENT, OWNER_SUBMITS, OWNER_HAS_JOB };
 
 struct submitters {
     struct task_group group;
     struct sim_pool pool;
-    struct task submitter, keeper, observer, auditor;
+    struct task submitter, keeper, observer, auditor, supplier, revoker;
+    enum owner_state owner_state;
+    uint32_t owner_number;
+    struct client_credentials credentials;
+    struct sim_driver *owner;
+    struct client_op *submission;
     uint32_t stored;     /* The jobs before this index are known to exist. */
     bool submits;        /* The current request submits the job at index `stored`. */
     const char *awaited; /* The condition that the observer waits for, or NULL. */
@@ -58,7 +71,7 @@ static struct client_op *drain(struct client *c, uint32_t agent, enum jobs_drain
 }
 
 static struct client_op *change_something(struct submitters *s, struct prng *p, struct client *c) {
-    struct sim_job *job = &s->pool.jobs[prng_below(p, FIRST_BATCH)];
+    struct sim_job *job = &s->pool.jobs[prng_below(p, OWNED_SERVICE)];
     const struct jobs_control_params move = {JOBS_MOVE, SIM_POOL, job->name, .task = prng_below(p, INSTANCES_MAX)};
     switch (prng_below(p, 3)) {
     case 0:
@@ -90,6 +103,88 @@ static void submitter_ended(struct task *t, int status) {
         s->stored++;
     } else if (status != 0 && (s->submits || (status != ERR_NOT_FOUND && status != ERR_PRECONDITION))) {
         task_expect_fault(t, status);
+    }
+}
+
+/* ---- the input of the schedule ---------------------------------------------------------------------------------- */
+
+static struct client_op *supplier_start(struct task *t, struct client *c) {
+    struct submitters *s = submitters_of(t);
+    return sim_input_put(&s->pool, c, &s->pool.jobs[PERIODIC_JOB]);
+}
+
+static void supplier_ended(struct task *t, int status) {
+    struct submitters *s = submitters_of(t);
+    if (status == 0) {
+        sim_input_stored(&s->pool, t->op, &s->pool.jobs[PERIODIC_JOB]);
+    } else {
+        task_expect_fault(t, status);
+    }
+}
+
+/* ---- the owners of a service ------------------------------------------------------------------------------------ */
+
+static struct jobs_path owner_name(const struct submitters *s) {
+    return jobs_path("owner%" PRIu32, s->owner_number);
+}
+
+static void end_owner(struct submitters *s) {
+    sim_driver_free(s->owner);
+    s->owner = NULL;
+}
+
+static void begin_owner(struct submitters *s, struct client_text text) {
+    struct client_endpoint endpoints[TICKET_HOSTS_MAX];
+    struct sim_job *job = &s->pool.jobs[OWNED_SERVICE];
+    uint8_t seed[IDENTITY_SEED_SIZE];
+    struct ticket ticket;
+    prng_fill(&s->revoker.prng, seed, sizeof(seed));
+    s->owner_number++;
+    CHECK(ticket_decode(text.bytes, text.size, &ticket) == 0);
+    CHECK(client_credentials_from_ticket(&ticket, seed, owner_name(s).text, &s->credentials, endpoints) == 0);
+
+    const struct sim_driver_params params = {.host_count = ticket.host_count,
+                                             .credentials = &s->credentials,
+                                             .endpoints = endpoints,
+                                             .retry_ms = CLIENT_RETRY_MS};
+    s->owner = sim_driver_new(s->pool.swarm->sim, &params);
+    s->submission = sim_pool_submit(&s->pool, sim_driver_client(s->owner), job, NULL);
+    CHECK(s->submission);
+    s->owner_state = OWNER_SUBMITS;
+    job->judged.revoked_us = 0;
+}
+
+/* A remote client may be unable to reach the swarm, so a failed submission only makes way for the next client. */
+static struct client_op *revoker_start(struct task *t, struct client *c) {
+    struct submitters *s = submitters_of(t);
+    const struct jobs_path name = owner_name(s);
+    struct client_message request = {
+        .kind = CLIENT_INVITE_CLIENT,
+        .u.grant = {.expires_ms = TICKET_MS, .uses = 1, .name = {"", 0}, .access = ACCESS_WRITE, .prefixes = {"", 0}}};
+    if (s->owner_state == OWNER_SUBMITS && s->submission->status != CLIENT_PENDING) {
+        s->owner_state = s->submission->status == 0 ? OWNER_HAS_JOB : OWNER_ABSENT;
+        end_owner(s);
+    }
+    if (s->stored <= OWNED_SERVICE || s->owner_state == OWNER_SUBMITS) {
+        return NULL;
+    }
+    if (s->owner_state == OWNER_HAS_JOB) {
+        request = (struct client_message){.kind = CLIENT_REVOKE_CLIENT, .u.grant.name = client_text_of(name.text)};
+    }
+    return client_call(
+        c, NULL,
+        &(const struct client_call_params){.request = &request, .verb = "client", .effect = CLIENT_EFFECT_ONCE});
+}
+
+static void revoker_ended(struct task *t, int status) {
+    struct submitters *s = submitters_of(t);
+    const struct client_message *response;
+    if (s->owner_state == OWNER_HAS_JOB && (status == 0 || status == ERR_NOT_FOUND)) {
+        s->pool.jobs[OWNED_SERVICE].judged.revoked_us = task_now_us(t);
+        s->owner_state = OWNER_ABSENT;
+    } else if (status == 0 && s->group.working) {
+        CHECK(client_call_next(t->op, &response, NULL) == 0);
+        begin_owner(s, response->u.text);
     }
 }
 
@@ -159,6 +254,13 @@ static const char *unsettled(const struct sim_job *expected, const struct jobs_j
     if (!job || (expected->kind == JOBS_BATCH && !job->finished)) {
         return "the end of a batch";
     }
+    if (expected->judged.revoked_us != 0) {
+        const bool has_ended = job->finished && judged_job_count(&expected->judged, 0).alive == 0;
+        return has_ended ? NULL : "the end of a revoked client's service";
+    }
+    if (jobs_is_disowned(job)) {
+        return NULL; /* The outcome of the last revocation or submission is unknown. */
+    }
     const struct judged_counts current = judged_job_count(&expected->judged, job->job.spec.generation);
     const bool is_complete = current.ready == job->job.spec.count && job->counts[JOBS_RUNNING] == current.ready &&
                              judged_job_count(&expected->judged, 0).alive == current.ready;
@@ -218,6 +320,7 @@ static const char *submitters_awaited(const struct task_group *g) {
 }
 
 static void submitters_end(struct task_group *g) {
+    end_owner((struct submitters *)g);
     sim_pool_release(&((struct submitters *)g)->pool);
 }
 
@@ -235,14 +338,25 @@ static void submitters_init(struct task_group *g) {
                                              .ended = audit_ended,
                                              .pause_us = SIM_SECOND / 10,
                                              .background = true};
+    static const struct task_type supplier = {
+        .start = supplier_start, .ended = supplier_ended, .pause_us = 2 * SIM_SECOND};
+    static const struct task_type revoker = {
+        .start = revoker_start, .ended = revoker_ended, .pause_us = 8 * SIM_SECOND};
     static const struct sim_job jobs[FIRST_BATCH] = {
         [PLAIN_SERVICE] = {.name = "web", .kind = JOBS_SERVICE, .count = 2},
         [EXCLUSIVE_SERVICE] = {.name = "single", .kind = JOBS_SERVICE, .count = 1, .exclusive = true, .movable = true},
-        [PERIODIC_JOB] = {.name = "tick", .kind = JOBS_PERIODIC, .schedule = "@every 4s", .run_ms = 3500}};
+        [PERIODIC_JOB] = {.name = "tick", .kind = JOBS_PERIODIC, .schedule = "@every 4s", .run_ms = 3500},
+        [OWNED_SERVICE] = {.name = "owned", .kind = JOBS_SERVICE, .count = 1, .setting = "grant=data/"}};
     struct submitters *s = (struct submitters *)g;
     sim_pool_init(&s->pool, g->pool->swarm, AGENTS);
     for (size_t i = 0; i < FIRST_BATCH; i++) {
-        (void)sim_pool_add(&s->pool, &jobs[i]);
+        struct sim_job job = jobs[i];
+        if (i == PERIODIC_JOB) {
+            job.input = prng_chance(&g->prng, PRNG_MILLION / 2) ? "inputs/today" : "inputs/days/";
+            job.failures = (uint32_t)prng_below(&g->prng, 2);
+            job.tries = job.failures + 1;
+        }
+        (void)sim_pool_add(&s->pool, &job);
     }
     add_batch(s, &g->prng);
     s->awaited = "a view";
@@ -251,6 +365,8 @@ static void submitters_init(struct task_group *g) {
     task_add(g, &s->keeper, &keeper);
     task_add(g, &s->observer, &observer);
     task_add(g, &s->auditor, &auditor);
+    task_add(g, &s->supplier, &supplier);
+    task_add(g, &s->revoker, &revoker);
 }
 
 const struct task_group_type submitters_type = {.name = "jobs",

@@ -34,7 +34,7 @@ shoal 1 bucket create hr versions=0 >/dev/null && shoal 1 bucket create disk lay
 store hr/salaries 100
 store disk/staff/ann 20
 store vault/bonus 3
-expect 0 "a yearly job" shoal 1 job add pay --cron @yearly --in hr/salaries --in disk/staff/ --out hr/report/ -- \
+expect 0 "a yearly job" shoal 1 job add pay --cron @yearly --pin hr/salaries --pin disk/staff/ --out hr/report/ -- \
     sh -c 'cat hr/salaries disk/staff/ann >hr/report/all'
 files=$(shoal 1 ls jobs/default/pay/)
 digest_of() { # NAME
@@ -99,7 +99,7 @@ expect 0 "a job with only the copies of release 0.4.0" as boss job run pay --wai
 
 long=hr/$(seq -s / 1000 1198)
 store "$long" 4
-expect 0 "an encrypted input, and a long name" shoal 1 job add odd --cron @yearly --in vault/bonus --in "$long" -- true
+expect 0 "an encrypted input, and a long name" shoal 1 job add odd --cron @yearly --pin vault/bonus --pin "$long" -- true
 complains 'vault/bonus: its bucket is encrypted'
 [ "$(shoal 1 cat "$(shoal 1 ls -r jobs/default/odd/)")" = 4 ] || fail "the copies are: $(shoal 1 ls -r jobs/default/odd/)"
 store "$long" 5
@@ -109,7 +109,9 @@ tabbed=$(printf 'hr/a\tb')
 mkdir -p "$tabbed.d" && echo 8 >"$tabbed" && echo 9 >"$tabbed.d/c" && shoal 1 put -r hr hr/ >/dev/null || fail "cannot store a tree"
 expect 0 "inputs whose names 'put' has escaped" shoal 1 run --in "$tabbed" --in "$tabbed.d/" -- cat "$tabbed" "$tabbed.d/c"
 prints '8\n9\n'
-expect 0 "a job that keeps one" shoal 1 job add tab --cron @yearly --in "$tabbed" -- grep 8 "$tabbed"
+expect 0 "a schedule that follows them" shoal 1 job add tabs --cron @yearly --in "$tabbed" --in "$tabbed.d/" -- cat "$tabbed" "$tabbed.d/c"
+expect 0 "its run" as boss job run tabs --wait 60s
+expect 0 "a job that keeps one" shoal 1 job add tab --cron @yearly --pin "$tabbed" -- grep 8 "$tabbed"
 shoal 1 kv get jobs/default job/tab/spec | grep -aq 'shoal-0\.6' || fail "the job's needs differ from those of an equal stored job"
 expect 0 "the removal of the original" shoal 1 rm "$tabbed"
 expect 0 "its run" as boss job run tab --wait 60s
@@ -121,7 +123,7 @@ expect 0 "its remedy" shoal 1 rm -r --now "$(sed -n "s/.*'shoal rm -r --now \(.*
 
 shoal 1 bucket create sealed versions=0 sse=default >/dev/null || fail "cannot create a bucket with SSE-S3"
 store sealed/rate 6
-expect 0 "an input with SSE-S3" shoal 1 job add rate --cron @yearly --in sealed/rate -- grep 6 sealed/rate
+expect 0 "an input with SSE-S3" shoal 1 job add rate --cron @yearly --pin sealed/rate -- grep 6 sealed/rate
 [ "$(stat_json 1 "$(shoal 1 ls -r jobs/default/rate/)" .encryption)" = SSE-S3 ] || fail "its copy is plain text"
 store sealed/rate 7
 expect 0 "its run" as boss job run rate --wait 60s

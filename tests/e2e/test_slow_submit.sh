@@ -198,7 +198,7 @@ for output in shaped-flat shaped-fs; do
     "$SHOAL" get -r "$output/" "$output" >/dev/null && [ "$(shape shaped)" = "$(shape "$output")" ] ||
         fail "the tree has become: $(shape "$output")"
 done
-expect 0 "a schedule with a link" "$SHOAL" job add linked --cron @yearly --in shaped/ -- test -L shaped/etc -a -d shaped/empty
+expect 0 "a schedule with a link" "$SHOAL" job add linked --cron @yearly --pin shaped/ -- test -L shaped/etc -a -d shaped/empty
 printf /etc | "$SHOAL" put - shaped/etc >/dev/null || fail "cannot replace the link"
 expect 0 "its copy has the link" "$SHOAL" job run linked --wait 60s
 "$SHOAL" rm -r jobs/default/linked/ >/dev/null || fail "cannot remove the copy"
@@ -208,12 +208,12 @@ refused 1 'not a regular file' "a pipe in a directory" "$SHOAL" run --out odd/ -
 refused 1 'Permission denied' "a file that the job cannot read" "$SHOAL" run --out odd/ -- install -m 0 /dev/null odd/key
 refused 1 'symbolic link' "a link in place of a directory" "$SHOAL" run --out odd/ -- sh -c 'rmdir odd; ln -s /etc odd'
 refused 3 'has no files' "a missing directory" "$SHOAL" run --in tree/none/ -- true
-expect 0 "a schedule with a directory" "$SHOAL" job add daily --cron @yearly --in tree/deep/ -- sh -c 'exit $(cat tree/deep/*)'
+expect 0 "a schedule with a directory" "$SHOAL" job add daily --cron @yearly --pin tree/deep/ -- sh -c 'exit $(cat tree/deep/*)'
 echo 3 | "$SHOAL" put - tree/deep/c.txt >/dev/null || fail "cannot add a file"
 expect 2 "its run after the directory has changed" "$SHOAL" job run daily --wait 60s
 kept=$("$SHOAL" ls -r jobs/default/daily/ | sed -n 's|/b.txt$||p')
 "$SHOAL" rm tree/deep/c.txt >/dev/null && echo 9 | "$SHOAL" put - "$kept/planted" >/dev/null || fail "cannot plant a file"
-expect 0 "a version that counts its files" "$SHOAL" job add daily --cron @yearly --in tree/deep/ -- \
+expect 0 "a version that counts its files" "$SHOAL" job add daily --cron @yearly --pin tree/deep/ -- \
     sh -c 'exit $(ls tree/deep | wc -l)'
 expect 1 "a file that was added to the job's copy is not fetched" "$SHOAL" job run daily --wait 60s
 complains 'exit status 1'

@@ -26,13 +26,15 @@ static const struct {
             {"agent/b", &jobs_agent_schema},
             {"drain/a", &jobs_drain_schema},
             {"job/j/update", &jobs_update_schema},
-            {"job/j/fallback", NULL}};
+            {"job/j/fallback", NULL},
+            {"job/j/client", &jobs_owner_schema}};
 #define KEYS COUNT_OF(keys)
 
 static void check_canonical(const struct schema *schema, struct space_bytes value) {
     union {
         struct jobs_task_record task;
         struct jobs_agent_record agent;
+        struct jobs_owner_record owner;
     } record;
     struct buf again;
     CHECK(schema->size <= sizeof(record));

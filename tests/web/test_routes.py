@@ -1176,6 +1176,18 @@ class Access(Case):
         admin.ok("DELETE /api/tickets", id=ticket["id"])
         self.assertFalse([t for t in shoal_json("invite", "--list") if t["uses"] == 7 and not t["over"]])
 
+    def test_a_change_of_a_client_lists_the_jobs_that_it_stops(self):
+        shoal("login", "--as", "owner", stdin=admin.ok("POST /api/clients", name="owner")["ticket"].encode())
+        for name in "kept", "lost":
+            shoal("job", "-s", "owner", "add", name, "--pool", "owned", "--grant", f"{name}/", "--", "true")
+        narrowed = admin.ok("PATCH /api/clients", name="owner", access="write", prefixes=["kept/"])
+        reason = "its owner owner may no longer grant lost/"
+        lost = {"pool": "owned", "name": "lost", "stopped": True, "reason": reason}
+        self.assertEqual(narrowed, {"jobs": [lost], "jobs_complete": True})
+        revoked = admin.ok("DELETE /api/clients", name="owner")
+        self.assertEqual([job["name"] for job in revoked["jobs"]], ["kept", "lost"])
+        self.assertTrue(admin.ok("GET /api/job", pool="owned", name="kept")["disowned"])
+
     def test_a_body_may_have_a_byte_order_mark(self):
         self.assertEqual(admin.ok("POST /api/s3-keys", '\ufeff{"name": "marked"}\r\n'.encode())["name"], "marked")
         admin.ok("DELETE /api/s3-keys", name="marked")

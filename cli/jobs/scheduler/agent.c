@@ -27,7 +27,11 @@ static struct jobs_attempt *next_to_start(const struct jobs_agent *a) {
         return NULL;
     }
     TAILQ_FOREACH(attempt, &a->attempts, link) {
-        if (attempt->state == ATTEMPT_STARTING) {
+        if (attempt->state != ATTEMPT_STARTING) {
+            continue;
+        }
+        const struct jobs_job *job = jobs_find_job(&a->pool, attempt->job);
+        if (job && jobs_is_within_rights(a, job)) {
             return attempt;
         }
     }

@@ -40,7 +40,7 @@ bool jobs_is_within_rights(const struct jobs_agent *a, const struct jobs_job *jo
     if (has_lost_owner(job)) {
         return false;
     }
-    return !needs_check(a, job) || a->now_ms < job->owner_check.confirmed_until_ms;
+    return !needs_check(a, job) || client_now_ms(a->op.client) < job->owner_check.confirmed_until_ms;
 }
 
 /* `rights` is NULL if the owner has none. */
