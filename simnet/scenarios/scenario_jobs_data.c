@@ -11,7 +11,9 @@
 
 #define SETTLE_MS 6000
 #define WAIT_MS 120000
-#define OWNER "laptop" /* The client of remote_client_new. */
+#define POLL_MS 100
+#define CRASH_DELAY_MAX_MS 12 /* About the time of a claim and a move. */
+#define OWNER "laptop"        /* The client of remote_client_new. */
 #define SHARING_TASKS 4
 
 /* ---- inputs ----------------------------------------------------------------------------------------------------- */
@@ -60,26 +62,18 @@ void scenario_jobs_inputs(struct script *s) {
 
 /* ---- outputs ---------------------------------------------------------------------------------------------------- */
 
-struct output_read {
-    struct job_fixture *fixture;
-    struct client_op *op;
-    const struct sim_job *job;
-    uint64_t task;
-};
-
-static bool has_read_output(const void *ctx) {
-    const struct output_read *r = ctx;
-    (void)job_fixture_client(r->fixture);
-    return sim_output_check(&r->fixture->pool, r->op, r->job, r->task) != CLIENT_PENDING;
-}
-
 /* Returns whether the job has an output under the name of task 0. It must be that of `task`. */
 static bool has_output(struct job_fixture *j, const struct sim_job *job, uint64_t task) {
-    const struct output_read r = {j, sim_output_read(job_fixture_client(j), job, 0), job, task};
-    script_expect(j->script, fixture_run_until(j->sim_fixture, WAIT_MS, has_read_output, &r), "a read does not end");
-    const bool exists = r.op->status != ERR_NOT_FOUND;
-    client_op_free(r.op);
-    return exists;
+    struct client_op *read = sim_output_read(job_fixture_client(j), job, 0);
+    int rc = CLIENT_PENDING;
+    for (uint64_t waited_ms = 0; rc == CLIENT_PENDING && waited_ms < WAIT_MS; waited_ms += POLL_MS) {
+        fixture_run_for(j->sim_fixture, POLL_MS);
+        (void)job_fixture_client(j);
+        rc = sim_output_check(&j->pool, read, job, task);
+    }
+    script_expect(j->script, rc == 0 || rc == ERR_NOT_FOUND, "an output of %s cannot be read", job->name);
+    client_op_free(read);
+    return rc == 0;
 }
 
 static void expect_one_result(struct job_fixture *j, const struct sim_job *job) {
@@ -116,7 +110,7 @@ void scenario_jobs_outputs(struct script *s) {
 
     /* The agent that takes over must recognize the claim as that of its own task. */
     model.setting = "jobs=1";
-    for (uint64_t delay_ms = 0; delay_ms < 24 && !s->failed; delay_ms += 2) {
+    for (uint64_t delay_ms = 0; delay_ms < CRASH_DELAY_MAX_MS && !s->failed; delay_ms += 2) {
         jobs_copy_text(model.name, sizeof(model.name), jobs_path("crash%" PRIu64, delay_ms).text);
         const struct sim_job *job = job_fixture_add(j, &model);
         script_require(s, fixture_run_until(j->sim_fixture, WAIT_MS, is_publishing, &(const struct task_wait){j, job}),
@@ -216,26 +210,37 @@ static void narrow(struct job_fixture *j, struct sim_driver *owner, const struct
     job_fixture_serves(j, lost, 1);
 }
 
-/* One task ends while its agent is suspended, and another job is due only after the revocation. */
-static void revoke_owner(struct job_fixture *j, struct sim_driver *owner, struct sim_job *kept) {
+static void revoke_owner(struct job_fixture *j) {
     const struct client_message request = {.kind = CLIENT_REVOKE_CLIENT, .u.grant.name = client_text_of(OWNER)};
+    script_require(j->script, call(j, &request) == 0, "the owner is revoked");
+}
+
+/* A task completes while its agent is suspended, and so has not learned of the revocation. */
+static void revoke_during_work(struct job_fixture *j, struct sim_driver *owner, struct sim_job *kept) {
     const struct sim_job *plain = add_as(j, owner, &(const struct sim_job){.name = "plain", .kind = JOBS_SERVICE});
-    struct sim_job *yearly = add_as(
-        j, owner,
-        &(const struct sim_job){.name = "yearly", .kind = JOBS_PERIODIC, .schedule = "@yearly", .setting = "grant=a/"});
     const struct sim_job *batch =
         add_as(j, owner, &(const struct sim_job){.name = "batch", .count = 1, .has_output = true, .run_ms = 2000});
     job_fixture_starts(j, batch, 1);
     sim_agent_suspend(&j->pool.agents[0], SETTLE_MS);
-    script_require(j->script, call(j, &request) == 0, "the owner is revoked");
+    revoke_owner(j);
     note_loss(j, kept);
-    note_loss(j, yearly);
 
     fixture_run_for(j->sim_fixture, 2 * SETTLE_MS);
     expect_disowned(j, kept);
     script_require(j->script, judged_job_last(&batch->judged, 0)->succeeded, "the task completes");
     script_expect(j->script, !has_output(j, batch, 0), "a revoked client's task publishes its output");
+    expect_disowned(j, batch);
     script_expect(j->script, judged_job_count(&plain->judged, 0).alive == 1, "a job that needs no rights was stopped");
+}
+
+static void revoke_between_runs(struct job_fixture *j, struct sim_driver *owner) {
+    struct sim_job *yearly = add_as(
+        j, owner,
+        &(const struct sim_job){.name = "yearly", .kind = JOBS_PERIODIC, .schedule = "@yearly", .setting = "grant=a/"});
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
+    revoke_owner(j);
+    note_loss(j, yearly);
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
     script_require(j->script, !job_fixture_job(j, yearly)->stopped, "an idle schedule is not stopped yet");
     job_fixture_control(j, (struct jobs_control_params){.action = JOBS_RUN_NOW, .name = yearly->name});
     fixture_run_for(j->sim_fixture, SETTLE_MS);
@@ -253,7 +258,10 @@ void scenario_jobs_owners(struct script *s) {
     forge_owner(j, owner);
     narrow(j, owner, kept);
     if (!s->failed) {
-        revoke_owner(j, owner, kept);
+        revoke_during_work(j, owner, kept);
+    }
+    if (!s->failed) {
+        revoke_between_runs(j, remote_client_new(j->sim_fixture, ""));
     }
     job_fixture_end(j);
 }
