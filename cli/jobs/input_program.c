@@ -14,12 +14,15 @@ static const char *const extensions[] = {"awk", "bash", "class", "jar", "jl",  "
                                          "php", "pl",   "pm",    "py",  "pyc", "pyz",   "r",   "rb",  "sed",
                                          "sh",  "so",   "tcl",   "whl", "zsh", "ipynb", NULL};
 
+/* These run the command that follows their options, numbers and variables. */
+static const char *const wrappers[] = {"exec", "env",  "nice", "nohup", "timeout", "time", "if",
+                                       "then", "else", "do",   "while", "!",       "{",    NULL};
 /* The first operand of these is a program. A version may follow the name. */
-static const char *const launchers[] = {".",     "source", "exec",    "env",   "nice", "nohup", "timeout", "time",
-                                        "xargs", "if",     "then",    "else",  "do",   "while", "!",       "{",
-                                        "sh",    "bash",   "dash",    "ksh",   "zsh",  "awk",   "gawk",    "make",
-                                        "perl",  "python", "pypy",    "ruby",  "node", "deno",  "php",     "lua",
-                                        "java",  "julia",  "Rscript", "tclsh", NULL};
+static const char *const interpreters[] = {".",    "source", "sh",   "bash",   "dash",    "ksh",   "zsh",  "awk",
+                                           "gawk", "make",   "perl", "python", "pypy",    "ruby",  "node", "deno",
+                                           "php",  "lua",    "java", "julia",  "Rscript", "tclsh", NULL};
+
+enum word_place { AT_COMMAND, AT_SCRIPT, AT_ARGUMENT };
 
 static const char *base_name(const char *path) {
     const char *slash = strrchr(path, '/');
@@ -36,13 +39,13 @@ static bool has_program_name(const char *path) {
     return strcasecmp(base_name(path), "Makefile") == 0;
 }
 
-static bool is_launcher(const char *word) {
+static bool is_among(const char *word, const char *const *names) {
     const char *base = base_name(word);
-    for (const char *const *launcher = launchers; *launcher; launcher++) {
-        if (!starts_with(base, *launcher)) {
+    for (; *names; names++) {
+        if (!starts_with(base, *names)) {
             continue;
         }
-        const char *version = base + strlen(*launcher);
+        const char *version = base + strlen(*names);
         if (version[strspn(version, DIGITS ".")] == '\0') {
             return true;
         }
@@ -50,10 +53,18 @@ static bool is_launcher(const char *word) {
     return false;
 }
 
-/* Whether the program is still to come after this word: an option, its number, a variable or a launcher. */
-static bool precedes_program(const char *word) {
-    const bool is_variable = word[strcspn(word, "=/{( ")] == '=';
-    return word[0] == '-' || strspn(word, DIGITS) > 0 || is_variable || is_launcher(word);
+static enum word_place place_after(enum word_place place, const char *word) {
+    if (place == AT_ARGUMENT || word[0] == '-') {
+        return place;
+    }
+    if (place == AT_SCRIPT) {
+        return AT_ARGUMENT;
+    }
+    if (is_among(word, interpreters)) {
+        return AT_SCRIPT;
+    }
+    const bool is_variable = word[strcspn(word, "=/")] == '=';
+    return is_variable || strspn(word, DIGITS) > 0 || is_among(word, wrappers) ? AT_COMMAND : AT_ARGUMENT;
 }
 
 static bool names_input(const char *word, const char *name) {
@@ -84,51 +95,61 @@ static const char *read_word(const char *at, char out[SHOAL_NAME_MAX + 1]) {
     return at;
 }
 
+/* `at` points to a character between words. A backquote toggles *in_backquotes. */
+static enum word_place place_after_separator(enum word_place place, const char *at, bool *in_backquotes) {
+    if (*at == '`') {
+        *in_backquotes = !*in_backquotes;
+        return *in_backquotes ? AT_COMMAND : AT_ARGUMENT;
+    }
+    if (*at == ')' || *at == '>' || (*at == '<' && place == AT_COMMAND)) {
+        return AT_ARGUMENT;
+    }
+    return strchr("\n;&|(", *at) ? AT_COMMAND : place;
+}
+
 static bool script_runs(const char *script, const char *name) {
-    bool expects_program = true;
+    enum word_place place = AT_COMMAND;
+    bool in_backquotes = false;
     for (const char *at = script; *at != '\0';) {
         char word[SHOAL_NAME_MAX + 1];
         const char *end = read_word(at, word);
         if (end == at) {
-            const bool is_redirection = at > script && *at == '&' && at[-1] == '>';
-            expects_program |= strchr("\n;&|(`", *at) && !is_redirection;
-            at++;
+            place = place_after_separator(place, at, &in_backquotes);
+            at += starts_with(at, ">&") ? strlen(">&") : 1;
             continue;
         }
-        if (expects_program && names_input(word, name)) {
+        if (place != AT_ARGUMENT && names_input(word, name)) {
             return true;
         }
-        expects_program = expects_program && precedes_program(word);
+        place = place_after(place, word);
         at = end;
     }
     return false;
 }
 
 /* As in "sh -c" and "bash -ec", but not in "python -c". */
-static bool takes_script(const char *launcher, const char *option) {
-    const size_t size = strlen(launcher);
-    const bool is_shell = size >= strlen("sh") && strcmp(launcher + size - strlen("sh"), "sh") == 0;
-    return is_shell && option[0] == '-' && option[1] != '-' && strchr(option, 'c');
+static bool takes_script(const char *interpreter, const char *option) {
+    static const char *const shells[] = {"sh", "bash", "dash", "ksh", "zsh", NULL};
+    return is_among(interpreter, shells) && option[0] == '-' && option[1] != '-' && strchr(option, 'c');
 }
 
 bool input_is_program(shoal_strings command, const char *name) {
-    const char *launcher = "";
+    enum word_place place = AT_COMMAND;
+    const char *interpreter = "";
     if (has_program_name(name)) {
         return true;
     }
-    for (shoal_strings word = command; *word; word++) {
+    for (shoal_strings word = command; *word && place != AT_ARGUMENT; word++) {
         if (names_input(*word, name)) {
             return true;
         }
-        if (word[1] && takes_script(launcher, *word)) {
+        if (word[1] && takes_script(interpreter, *word)) {
             return script_runs(word[1], name);
         }
-        if (!precedes_program(*word)) {
-            break;
+        if (place == AT_COMMAND) {
+            interpreter = *word;
         }
-        if (is_launcher(*word)) {
-            launcher = *word;
-        }
+        place = place_after(place, *word);
     }
     return false;
 }

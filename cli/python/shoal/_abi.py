@@ -522,6 +522,9 @@ class JobInfo(Structure):
         ("list", c_void_p),
         ("list_size", c_size_t),
         ("list_file", c_char_p),
+        ("owner", c_char_p),
+        ("needs_rights", c_bool),
+        ("disowned", c_bool),
     ]
 
 
