@@ -252,8 +252,10 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
     const struct shoal_submission *submission;
     struct run_stdin input = {0};
     struct shoal_op *view = NULL;
-    if (!r->detach) {
-        view = shoal_pool_watch(r->shoal, r->args.pool);
+    if (r->args.spec.all && !r->detach) {
+        view = shoal_pool_watch(r->shoal, r->args.pool); /* it explains the wait of each agent */
+    } else if (!r->detach) {
+        view = shoal_job_watch(r->shoal, r->args.pool, r->args.spec.name);
     }
     struct shoal_op *submit = shoal_job_submit(r->shoal, r->args.pool, &r->args.spec, &r->secret);
 

@@ -16,8 +16,10 @@
 #include "crypto/minmax.h"
 #include "node/system/interrupt.h"
 
-#define TICK_MS 250              /* between checks of the deadline and of standard input */
-#define EXPLAIN_AFTER_MS 1000    /* without a running task */
+#define TICK_MS 250           /* between checks of the deadline and of standard input */
+#define EXPLAIN_AFTER_MS 1000 /* without a running task */
+#define POOL_AFTER_MS 5000    /* likewise, until it reads the whole pool for the reason */
+#define POOL_WAIT_MS 2000
 #define LOG_OUTAGE_MAX_MS 120000 /* of the logs, after the job has finished */
 
 struct task_reports {
@@ -34,7 +36,7 @@ struct run_monitor {
     struct run_progress progress;
     struct task_reports *reports;
     struct run_outcome outcome;
-    bool has_view, has_started, has_targets, explained;
+    bool has_view, has_started, has_targets, explained, has_read_pool;
     bool stopping, stop_sent, gave_up;
     uint64_t began_ms, start_by_ms, idle_since_ms, logs_failing_since_ms;
 };
@@ -180,6 +182,22 @@ static void explain_targets(struct run_monitor *m, const struct shoal_job_info *
     m->has_targets = true;
 }
 
+/* The view lacks the other jobs, which may keep the agents busy. Reading them is costly, so it happens late and once.
+ */
+static void explain_wait(struct run_monitor *m, bool is_late) {
+    m->explained = job_print_obstacles(m->p.view, m->name);
+    if (m->explained || !is_late || m->has_read_pool) {
+        return;
+    }
+    struct shoal_op *pool = shoal_op_set_wait(shoal_pool_watch(m->p.shoal, m->p.args->pool), POOL_WAIT_MS);
+    const struct shoal_job_info *job;
+    if (shoal_pool_next(pool, NULL) == 0 && shoal_pool_job(pool, m->name, 0, &job) == 0 && job->running == 0) {
+        m->explained = job_print_obstacles(pool, m->name);
+    }
+    shoal_op_free(pool);
+    m->has_read_pool = true;
+}
+
 static void note_progress(struct run_monitor *m, const struct shoal_job_info *job) {
     const uint64_t now_ms = shoal_now_ms();
     m->has_started |= job->running + job->succeeded + job->failed + job->lost > 0;
@@ -188,11 +206,11 @@ static void note_progress(struct run_monitor *m, const struct shoal_job_info *jo
     } else if (job->running > 0 || job_state_is_final(job->state)) {
         m->idle_since_ms = now_ms;
     } else if (!m->explained && !m->stopping && now_ms - m->idle_since_ms >= EXPLAIN_AFTER_MS) {
-        m->explained = job_print_obstacles(m->p.view, m->name);
+        explain_wait(m, now_ms - m->idle_since_ms >= POOL_AFTER_MS);
     }
     if (!m->has_started && !m->stopping && now_ms >= m->start_by_ms) {
         if (!m->explained) {
-            m->explained = job_print_obstacles(m->p.view, m->name);
+            explain_wait(m, true);
         }
         cli_error("job %s has not started within the time of --wait, and is cancelled", m->name);
         m->stopping = m->gave_up = true;

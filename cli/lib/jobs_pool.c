@@ -55,6 +55,14 @@ struct shoal_op *shoal_pool_watch(struct shoal *s, const char *pool) {
     return lib_started(op, jobs_watch(s->core, NULL, lib_pool_name(pool)));
 }
 
+struct shoal_op *shoal_job_watch(struct shoal *s, const char *pool, const char *name) {
+    struct shoal_op *op = lib_begin(s, &pool_family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, jobs_watch_job(s->core, NULL, lib_pool_name(pool), name));
+}
+
 static int take_view(struct shoal_op *op, void *ret_revision) {
     TRY(jobs_watch_update(op->core));
     if (ret_revision) {

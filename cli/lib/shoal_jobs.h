@@ -241,6 +241,9 @@ struct shoal_agent_info {
 /* Follows a pool with one watch. shoal_pool_next waits for the first complete view, and afterwards for a changed one.
  * `ret_revision` may be NULL. The view changes only in that function, and the other three read it without waiting. */
 struct shoal_op *shoal_pool_watch(struct shoal *s, const char *pool);
+/* The same for the agents and one job, without the cost of reading the others. Their tasks are missing from the agents'
+ * `attempts` and reservations, so `reason` is NULL for an agent that is only busy. */
+struct shoal_op *shoal_job_watch(struct shoal *s, const char *pool, const char *name);
 int shoal_pool_next(struct shoal_op *op, uint64_t *ret_revision);
 /* These return SHOAL_DONE if `index` is past the last one, and SHOAL_ERR_NOT_FOUND if there is no job with that name.
  * Jobs and agents are in the order of their names. With a name, shoal_pool_job ignores `index`. A batch of more than

@@ -62,6 +62,8 @@ static void take_response(struct jobs_agent *a) {
     bool has_rights = false;
     if (has_succeeded) {
         has_rights = jobs_take_client(a->owner_request, &record);
+    } else if (a->owner_request->status == ERR_VERSION) {
+        jobs_notice(a, "cannot check the owner of a job, so it does not start here; upgrade this agent's node");
     } else {
         jobs_report_failure(a, a->owner_request);
     }

@@ -270,7 +270,8 @@ int jobs_pool_apply(struct jobs_pool *pool, const struct space_row *row, uint64_
     if (!name || !jobs_name_is_valid(name)) {
         return 0;
     }
-    if (leaf && strcmp(kind, "job") == 0) {
+    const bool is_ignored = pool->only_job[0] != '\0' && strcmp(name, pool->only_job) != 0;
+    if (leaf && strcmp(kind, "job") == 0 && !is_ignored) {
         return apply_job(pool, name, leaf, row, now_ms);
     }
     if (leaf) {
@@ -380,43 +381,4 @@ int jobs_pool_update(struct jobs_pool *pool, struct client_op *op) {
     }
     jobs_pool_derive(pool, client_now_ms(op->client));
     return rc == CLIENT_PENDING ? 0 : rc;
-}
-
-/* ---- watching only ---------------------------------------------------------------------------------------------- */
-
-struct jobs_watch {
-    struct client_op op;
-    struct jobs_pool pool;
-};
-
-static void watch_release(struct client_op *op) {
-    jobs_pool_release(&((struct jobs_watch *)op)->pool);
-}
-
-struct client_op *jobs_watch(struct client *client, struct client_op *parent, const char *pool) {
-    static const struct client_op_type type = {.step = client_op_notify, .release = watch_release};
-    struct jobs_watch *w = client_op_new(client, parent, &type, sizeof(*w));
-    if (!w) {
-        return NULL;
-    }
-    if (jobs_pool_init(&w->pool, &w->op, pool)) {
-        (void)jobs_watch_update(&w->op);
-    }
-    return &w->op;
-}
-
-int jobs_watch_update(struct client_op *op) {
-    struct jobs_pool *pool = &((struct jobs_watch *)op)->pool;
-    if (op->status != CLIENT_PENDING) {
-        return op->status;
-    }
-    const int rc = jobs_pool_update(pool, op);
-    if (rc < 0) {
-        client_op_fail_as(op, rc == ERR_NOMEM ? NULL : pool->watch);
-    }
-    return rc;
-}
-
-const struct jobs_pool *jobs_watch_pool(const struct client_op *op) {
-    return &((const struct jobs_watch *)op)->pool;
 }

@@ -118,6 +118,7 @@ struct jobs_pool {
     uint64_t turn_revision, turn_ms;
     struct client_op *watch;
     uint64_t newest_revision;
+    char only_job[JOBS_NAME_SIZE]; /* unless it is "", the view ignores all other jobs, and their reservations */
 };
 
 /* Fails the operation and returns false if the name is invalid. The pool must be released in either case. */
@@ -176,6 +177,8 @@ enum jobs_phase jobs_job_phase(const struct jobs_job *job);
 
 /* An operation that only watches a pool. It notifies whenever jobs_watch_update may return 0. */
 struct client_op *jobs_watch(struct client *client, struct client_op *parent, const char *pool);
+/* The same for the agents and one job. It reads no other job, so its cost does not grow with the pool's history. */
+struct client_op *jobs_watch_job(struct client *client, struct client_op *parent, const char *pool, const char *job);
 int jobs_watch_update(struct client_op *op);
 const struct jobs_pool *jobs_watch_pool(const struct client_op *op);
 
