@@ -218,6 +218,20 @@ void scenario_jobs_history_burst(struct script *s) {
     }
     fixture_run_for(j->sim_fixture, 2000);
     script_expect(s, j->view->jobs.count == 1000, "the pool has %zu jobs after a burst", j->view->jobs.count);
+
+    /* The view of one job has no other, and shows the loss of its agent like any view. */
+    const struct sim_job *last = &j->pool.jobs[SIM_JOBS_MAX - 1];
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = last->name});
+    client_op_free(j->watch);
+    j->watch = jobs_watch_job(job_fixture_client(j), NULL, SIM_POOL, last->name);
+    j->view = jobs_watch_pool(j->watch);
+    j->pool.jobs[SIM_JOBS_MAX - 1].run_ms = 0;
+    j->pool.jobs[SIM_JOBS_MAX - 1].judged.at_most_once = false;
+    job_fixture_update(j, last);
+    job_fixture_starts(j, last, 2);
+    sim_agent_crash(&j->pool.agents[0]);
+    job_fixture_finishes(j, last, JOBS_LOST);
+    script_expect(s, j->view->jobs.count == 1, "the view of one job has %zu", j->view->jobs.count);
     job_fixture_end(j);
 }
 

@@ -9,6 +9,7 @@
 #include "cli/jobs/scheduler/txn_internal.h"
 
 #define JOBS_RETRY_MS 250        /* before a failed request is sent again */
+#define JOBS_ERASURES_MAX 32     /* of old batches at a time, to keep up with as many submitters */
 #define JOBS_RESUMING UINT64_MAX /* as `resumed_revision`: the swarm has not confirmed the earlier run's lease yet */
 
 /* One request at a time. The next may follow when the view includes its effect. */
@@ -93,7 +94,7 @@ struct jobs_agent {
     bool may_not_roll_back;
 
     /* pool_tasks.c */
-    struct jobs_slot task, erasure;
+    struct jobs_slot task, erasures[JOBS_ERASURES_MAX];
     struct client_op *clock;
     uint64_t wall_offset_ms, swarm_offset_ms; /* from the client's clock, modulo 2^64 */
     bool knows_time;

@@ -5,6 +5,7 @@
 #include "cli/lib/core/files.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
+#include "crypto/minmax.h"
 
 #define CLOCK_EVERY_MS 600000
 #define CLOCK_SLOW_MS 2000 /* a reading that took longer is behind by as much, and is repeated */
@@ -192,37 +193,65 @@ static bool is_older(const struct jobs_job *job, const struct jobs_job *other) {
     return job->revision < other->revision;
 }
 
-/* Removes the oldest finished batch if the pool has too many. A job without a specification (revision 0) was left by an
- * interrupted removal, and goes first. An unreadable job stays, because it may be of a later release. */
-static void remove_history(struct jobs_agent *a) {
-    struct jobs_job *oldest = NULL;
-    size_t count = 0;
+/* A job without a specification (revision 0) was left by an interrupted removal. An unreadable job stays, because it
+ * may be of a later release. */
+static bool is_history(const struct jobs_job *job) {
+    return job->finished && (job->revision == 0 || (job->readable && job->job.spec.kind == JOBS_BATCH));
+}
 
-    JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
-        const bool is_batch = job->readable && job->job.spec.kind == JOBS_BATCH;
-        if (job->finished && (job->revision == 0 || is_batch)) {
-            count++;
-            if (!oldest || is_older(job, oldest)) {
-                oldest = job;
+/* Writes the oldest jobs of the history in order, as far as they fit. Returns the size of the history. */
+static size_t find_oldest(const struct jobs_pool *pool, struct jobs_job *out[JOBS_ERASURES_MAX]) {
+    size_t count = 0;
+    JOBS_EACH(struct jobs_job, job, pool->jobs) {
+        if (!is_history(job)) {
+            continue;
+        }
+        size_t at = MIN(count, JOBS_ERASURES_MAX);
+        for (; at > 0 && is_older(job, out[at - 1]); at--) {
+            if (at < JOBS_ERASURES_MAX) {
+                out[at] = out[at - 1];
             }
         }
+        if (at < JOBS_ERASURES_MAX) {
+            out[at] = job;
+        }
+        count++;
     }
-    if (a->erasure.op && a->erasure.op->status == 0) {
-        a->erasure.revision = jobs_erase_revision(a->erasure.op);
-    }
-    if (!jobs_slot_is_free(a, &a->erasure)) {
-        return;
-    }
-    if (!oldest || (count <= HISTORY_JOBS && oldest->revision != 0)) {
-        return;
-    }
-    if (count <= HISTORY_JOBS_MAX && !jobs_is_due(a, oldest->finished_ms + HISTORY_MIN_MS)) {
-        return;
-    }
+    return count;
+}
 
-    if (has_turn(a, oldest)) {
-        a->erasure.revision = a->pool.revision + 1; /* after a failure, wait until the pool changes */
-        (void)client_op_replace(&a->op, &a->erasure.op, jobs_erase(&a->op, &a->pool, oldest));
+static bool erasures_have_ended(struct jobs_agent *a) {
+    bool are_free = true;
+    for (struct jobs_slot *slot = a->erasures; slot < a->erasures + JOBS_ERASURES_MAX; slot++) {
+        if (slot->op && slot->op->status == 0) {
+            slot->revision = jobs_erase_revision(slot->op);
+        }
+        are_free &= jobs_slot_is_free(a, slot);
+    }
+    return are_free;
+}
+
+/* `count` is the size of a history in which the job is the oldest. */
+static bool is_due_for_removal(struct jobs_agent *a, const struct jobs_job *oldest, size_t count) {
+    if (count <= HISTORY_JOBS && oldest->revision != 0) {
+        return false;
+    }
+    return count > HISTORY_JOBS_MAX || jobs_is_due(a, oldest->finished_ms + HISTORY_MIN_MS);
+}
+
+/* Removes the oldest finished batches if the pool has too many. */
+static void remove_history(struct jobs_agent *a) {
+    struct jobs_job *oldest[JOBS_ERASURES_MAX] = {0};
+    if (!erasures_have_ended(a)) {
+        return;
+    }
+    const size_t count = find_oldest(&a->pool, oldest);
+    for (size_t i = 0; i < JOBS_ERASURES_MAX && oldest[i]; i++) {
+        if (!is_due_for_removal(a, oldest[i], count - i) || !has_turn(a, oldest[0])) {
+            return;
+        }
+        a->erasures[i].revision = a->pool.revision + 1; /* after a failure, wait until the pool changes */
+        (void)client_op_replace(&a->op, &a->erasures[i].op, jobs_erase(&a->op, &a->pool, oldest[i]));
     }
 }
 
