@@ -283,6 +283,12 @@ static bool deny_job_file(struct rights_check *c, const struct jobs_spec *spec, 
     return false;
 }
 
+static bool deny_job_grant(struct rights_check *c, const char *typed) {
+    char prefix[ACCESS_TYPED_SIZE];
+    access_strip_scheme(typed, prefix);
+    return deny_name(c, prefix, strlen(prefix));
+}
+
 /* A client may store only a job that stays within its rights. Agents run nothing that they cannot decode. */
 static bool job_allowed(struct rights_check *c, const struct space_step *step) {
     struct jobs_signed job;
@@ -304,7 +310,7 @@ static bool job_allowed(struct rights_check *c, const struct space_step *step) {
     case JOBS_USE_OUTPUT:
         return deny_job_file(c, &job.spec, excess.name);
     case JOBS_USE_GRANT:
-        return deny_name(c, excess.name, strlen(excess.name));
+        return deny_job_grant(c, excess.name);
     default:
         return deny_name(c, service.text, strlen(service.text));
     }
