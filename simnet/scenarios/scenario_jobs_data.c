@@ -92,13 +92,13 @@ static void expect_one_result(struct job_fixture *j, const struct sim_job *job) 
     script_expect(j->script, succeeded == 1, "%" PRIu32 " tasks of %s have stored one name", succeeded, job->name);
 }
 
-struct task_wait {
+struct publication_wait {
     const struct job_fixture *fixture;
     const struct sim_job *job;
 };
 
 static bool is_publishing(const void *ctx) {
-    const struct task_wait *w = ctx;
+    const struct publication_wait *w = ctx;
     return job_fixture_task(w->fixture, w->job, 0)->phase >= JOBS_PUBLISHING;
 }
 
@@ -113,8 +113,9 @@ void scenario_jobs_outputs(struct script *s) {
     for (uint64_t delay_ms = 0; delay_ms < CRASH_DELAY_MAX_MS && !s->failed; delay_ms += 2) {
         jobs_copy_text(model.name, sizeof(model.name), jobs_path("crash%" PRIu64, delay_ms).text);
         const struct sim_job *job = job_fixture_add(j, &model);
-        script_require(s, fixture_run_until(j->sim_fixture, WAIT_MS, is_publishing, &(const struct task_wait){j, job}),
-                       "a task publishes");
+        script_require(
+            s, fixture_run_until(j->sim_fixture, WAIT_MS, is_publishing, &(const struct publication_wait){j, job}),
+            "a task publishes");
         fixture_run_for(j->sim_fixture, delay_ms);
         job_fixture_join(j, job_fixture_agent(j, job, 0)->number);
         expect_one_result(j, job);

@@ -7,16 +7,16 @@
 #include "cli/jobs/scheduler/pool.h"
 #include "crypto/errors.h"
 
-enum watch_state { WATCH_LISTS_AGENTS, WATCH_LISTS_JOB, WATCH_HAS_LISTED, WATCH_FOLLOWS };
+enum jobs_watch_state { WATCH_LISTS_AGENTS, WATCH_LISTS_JOB, WATCH_HAS_LISTED, WATCH_FOLLOWS };
 
 struct jobs_watch {
     struct client_op op;
-    enum watch_state state;
+    enum jobs_watch_state state;
     struct jobs_pool pool;
     struct client_op *listing;
 };
 
-static void list(struct jobs_watch *w, enum watch_state state, struct space_keys keys, uint64_t revision) {
+static void list(struct jobs_watch *w, enum jobs_watch_state state, struct space_keys keys, uint64_t revision) {
     const struct client_keys_params params = {.space = w->pool.space.text, .keys = keys, .revision = revision};
     w->state = state;
     (void)client_op_replace(&w->op, &w->listing, client_keys(w->op.client, &w->op, &params));
