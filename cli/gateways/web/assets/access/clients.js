@@ -110,7 +110,7 @@ function confirmRevoke({ name }, onChange) {
     openForm({
         title: `Revoke ${visible(name)}`,
         body: h('p', {}, 'Every node disconnects this client. The tickets that it has created are revoked too, '
-            + 'and its jobs stop if they use files, grants or a service name.'),
+        + 'and its jobs stop if they use files, grants or a service name.'),
         confirm: 'Revoke',
         danger: true,
         submit: async (_, close) => showJobs(await api.delete('clients', { name }), close, onChange),
