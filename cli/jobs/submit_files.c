@@ -208,6 +208,12 @@ static struct shoal_op *stat_input(const struct submit_args *args, struct shoal 
     return shoal_stat(shoal, name, &version);
 }
 
+static bool names_version(const struct submit_args *args, const char *input) {
+    static const struct shoal_version current;
+    struct shoal_version version;
+    return submit_args_pins(args, input, &version) && memcmp(&version, &current, sizeof(version)) != 0;
+}
+
 static int pin_one(struct submit_args *args, const struct task_list *list, struct shoal *shoal, size_t index,
                    struct shoal_op *stat, struct shoal_job_pin *out) {
     char error[INPUT_ERROR_SIZE];
@@ -222,7 +228,9 @@ static int pin_one(struct submit_args *args, const struct task_list *list, struc
         shoal_op_free(second_stat);
         job_settings_need(&args->parsed, FEATURE_0_6);
     }
-    if (rc != 0) {
+    if (rc == SHOAL_ERR_NOT_FOUND && names_version(args, name)) {
+        cli_error("%s: the input %s has no such version; see 'shoal ls --versions'", args->cli->command->name, name);
+    } else if (rc != 0) {
         cli_error("%s: %s%s", args->cli->command->name, place_of(&args->inputs, list, index, place), error);
     }
     free(name);

@@ -49,6 +49,7 @@ expect 0 "a named version, and a pinned file" "$SHOAL" job add rates --cron @yea
 expect 0 "its export" "$SHOAL" job apply rates.json
 grep -q '^unchanged' stdout || fail "the export differs: $(cat rates.json)"
 "$SHOAL" rm --now in/rates >/dev/null || fail "cannot erase the versions"
+refused 3 'no such version' "a version that is gone" "$SHOAL" job apply rates.json
 store in/names third
 expect 0 "its run after both have changed" "$SHOAL" job run rates --wait 60s
 holds out/rates 'first second'
