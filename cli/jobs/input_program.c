@@ -6,23 +6,43 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "crypto/count_of.h"
 #include "crypto/prefix.h"
 
 #define DIGITS "0123456789"
 
-static const char *const extensions[] = {"awk", "bash", "class", "jar", "jl",  "js",    "lua", "mjs", "mk",
-                                         "php", "pl",   "pm",    "py",  "pyc", "pyz",   "r",   "rb",  "sed",
-                                         "sh",  "so",   "tcl",   "whl", "zsh", "ipynb", NULL};
+static const char *const extensions[] = {
+    "awk", "bash", "cjs", "class", "go",  "ipynb", "jar", "java", "jl",  "js", "ksh", "lua", "mjs", "mk",  "php", "pl",
+    "pm",  "ps1",  "py",  "pyc",   "pyz", "r",     "rb",  "rmd",  "sed", "sh", "so",  "tcl", "whl", "zsh", NULL};
 
-/* These run the command that follows their options, numbers and variables. */
-static const char *const wrappers[] = {"exec", "env",  "nice", "nohup", "timeout", "time", "if",
-                                       "then", "else", "do",   "while", "!",       "{",    NULL};
+/* A command follows these. */
+static const char *const keywords[] = {"exec", "if", "then", "elif", "else", "do", "while", "until", "!", "{", NULL};
+/* These run a command that follows their own options and operands. */
+static const char *const wrappers[] = {"env",   "nice",  "ionice", "nohup",  "setsid", "stdbuf", "timeout", "time",
+                                       "flock", "xargs", "uv",     "poetry", "pipenv", "conda",  NULL};
 /* The first operand of these is a program. A version may follow the name. */
-static const char *const interpreters[] = {".",    "source", "sh",   "bash",   "dash",    "ksh",   "zsh",  "awk",
-                                           "gawk", "make",   "perl", "python", "pypy",    "ruby",  "node", "deno",
-                                           "php",  "lua",    "java", "julia",  "Rscript", "tclsh", NULL};
+static const char *const shells[] = {"sh", "bash", "dash", "ksh", "zsh", NULL};
+static const char *const sourcing[] = {".", "source", NULL};
+static const char *const pythons[] = {"python", "pypy", NULL};
+static const char *const awks[] = {"awk", "gawk", "mawk", NULL};
+static const char *const other_interpreters[] = {"make", "perl", "ruby",  "node",    "deno",  "php",
+                                                 "lua",  "java", "julia", "Rscript", "tclsh", NULL};
 
-enum word_place { AT_COMMAND, AT_SCRIPT, AT_ARGUMENT };
+static const struct program_interpreter {
+    const char *const *names;
+    const char *value_options; /* the letters of the options whose value is the next word */
+} interpreters[] = {{shells, "oO"}, {sourcing, ""}, {pythons, "WX"}, {awks, "vF"}, {other_interpreters, "I"}};
+
+/* AT_VALUE is the value of an interpreter's option. AT_WRAPPED is any later word of a wrapper, because the end of its
+ * own operands is unknown. */
+enum word_place { AT_COMMAND, AT_SCRIPT, AT_VALUE, AT_WRAPPED, AT_ARGUMENT };
+
+struct command_reader {
+    enum word_place place;
+    const struct program_interpreter *interpreter; /* at AT_SCRIPT and AT_VALUE */
+    bool has_wrapper;
+    bool has_changed_directory;
+};
 
 static const char *base_name(const char *path) {
     const char *slash = strrchr(path, '/');
@@ -53,29 +73,91 @@ static bool is_among(const char *word, const char *const *names) {
     return false;
 }
 
-static enum word_place place_after(enum word_place place, const char *word) {
-    if (place == AT_ARGUMENT || word[0] == '-') {
-        return place;
-    }
-    if (place == AT_SCRIPT) {
-        return AT_ARGUMENT;
-    }
-    if (is_among(word, interpreters)) {
-        return AT_SCRIPT;
-    }
-    const bool is_variable = word[strcspn(word, "=/")] == '=';
-    return is_variable || strspn(word, DIGITS) > 0 || is_among(word, wrappers) ? AT_COMMAND : AT_ARGUMENT;
-}
-
-static bool names_input(const char *word, const char *name) {
-    const size_t size = strlen(name) - input_is_directory(name);
-    static const char *const starts[] = {"./", "$PWD/", "${PWD}/", NULL};
-    for (const char *const *start = starts; *start; start++) {
-        if (starts_with(word, *start)) {
-            word += strlen(*start);
+static const struct program_interpreter *interpreter_of(const char *word) {
+    for (size_t i = 0; i < COUNT_OF(interpreters); i++) {
+        if (is_among(word, interpreters[i].names)) {
+            return &interpreters[i];
         }
     }
-    return strncmp(word, name, size) == 0 && (word[size] == '\0' || word[size] == '/');
+    return NULL;
+}
+
+/* Only a shell's option is commonly the last of a group, as in "-euo pipefail". */
+static bool takes_value(const struct program_interpreter *interpreter, const char *option) {
+    const size_t size = strlen(option);
+    const bool is_short = size == 2 || (interpreter->names == shells && size > 2 && option[1] != '-');
+    return is_short && strchr(interpreter->value_options, option[size - 1]);
+}
+
+static void pass_command(struct command_reader *r, const char *word) {
+    const bool is_variable = word[strcspn(word, "=/")] == '=';
+    r->interpreter = interpreter_of(word);
+    r->has_wrapper |= is_among(word, wrappers);
+    r->has_changed_directory |= strcmp(word, "cd") == 0 || strcmp(word, "pushd") == 0;
+    if (r->interpreter) {
+        r->place = AT_SCRIPT;
+    } else if (!is_variable && strspn(word, DIGITS) == 0 && !is_among(word, keywords) && !is_among(word, wrappers)) {
+        r->place = r->has_wrapper ? AT_WRAPPED : AT_ARGUMENT;
+    }
+}
+
+static void pass_word(struct command_reader *r, const char *word) {
+    const bool is_option = word[0] == '-' || word[0] == '+';
+    if (r->place == AT_VALUE) {
+        r->place = AT_SCRIPT;
+    } else if (r->place == AT_SCRIPT && !is_option) {
+        r->place = AT_ARGUMENT;
+    } else if (r->place == AT_SCRIPT && takes_value(r->interpreter, word)) {
+        r->place = AT_VALUE;
+    } else if (r->place == AT_COMMAND && !is_option) {
+        pass_command(r, word);
+    } else if (r->place == AT_WRAPPED && interpreter_of(word) && !is_among(word, sourcing)) {
+        pass_command(r, word);
+    }
+}
+
+/* Skips "./", "../" and a variable such as "$PWD/". */
+static const char *without_start(const char *path) {
+    while (strchr(path, '/') && (path[0] == '$' || starts_with(path, "./") || starts_with(path, "../"))) {
+        path = strchr(path, '/') + 1;
+    }
+    return path;
+}
+
+static bool ends_with_path(const char *name, const char *path) {
+    const size_t size = strlen(name), path_size = strlen(path);
+    if (path_size == 0 || path_size >= size) {
+        return false;
+    }
+    return name[size - path_size - 1] == '/' && strcmp(name + size - path_size, path) == 0;
+}
+
+static bool runs_input(const struct command_reader *r, const char *word, const char *name) {
+    const size_t size = strlen(name) - input_is_directory(name);
+    const char *path = without_start(word);
+    if (r->place == AT_WRAPPED || r->place == AT_ARGUMENT) {
+        return false;
+    }
+    if (strncmp(path, name, size) == 0 && (path[size] == '\0' || path[size] == '/')) {
+        return true;
+    }
+    const bool is_path = r->place == AT_SCRIPT || strchr(word, '/');
+    return r->has_changed_directory && is_path && ends_with_path(name, path);
+}
+
+/* Replaces a word such as "$1" or "${1}" by that argument of the script. "$@" gives the first one. */
+static const char *expand_argument(const char *word, shoal_strings arguments) {
+    if (word[0] != '$') {
+        return word;
+    }
+    const char *parameter = word + (word[1] == '{' ? 2 : 1);
+    if (parameter[0] == '\0' || !strchr(DIGITS "@*", parameter[0]) || parameter[1] != (word[1] == '{' ? '}' : '\0')) {
+        return word;
+    }
+    for (int n = strchr("@*", parameter[0]) ? 1 : parameter[0] - '0'; n > 0 && *arguments; n--) {
+        arguments++;
+    }
+    return *arguments ? *arguments : word;
 }
 
 /* Reads a word of a shell's script without its quotes. Returns its end. */
@@ -107,59 +189,61 @@ static enum word_place place_after_separator(enum word_place place, const char *
     return strchr("\n;&|(", *at) ? AT_COMMAND : place;
 }
 
-static bool script_runs(const char *script, const char *name) {
-    enum word_place place = AT_COMMAND;
+/* `arguments` begin with the script's "$0". */
+static bool script_runs(const char *script, shoal_strings arguments, const char *name) {
+    struct command_reader reader = {.place = AT_COMMAND};
     bool in_backquotes = false;
     for (const char *at = script; *at != '\0';) {
-        char word[SHOAL_NAME_MAX + 1];
-        const char *end = read_word(at, word);
+        char text[SHOAL_NAME_MAX + 1];
+        const char *end = read_word(at, text);
         if (end == at) {
-            place = place_after_separator(place, at, &in_backquotes);
+            reader.place = place_after_separator(reader.place, at, &in_backquotes);
+            reader.has_wrapper &= *at == ' ' || *at == '\t';
             at += starts_with(at, ">&") ? strlen(">&") : 1;
             continue;
         }
-        if (place != AT_ARGUMENT && names_input(word, name)) {
+        const char *word = expand_argument(text, arguments);
+        if (runs_input(&reader, word, name)) {
             return true;
         }
-        place = place_after(place, word);
+        pass_word(&reader, word);
         at = end;
     }
     return false;
 }
 
 /* As in "sh -c" and "bash -ec", but not in "python -c". */
-static bool takes_script(const char *interpreter, const char *option) {
-    static const char *const shells[] = {"sh", "bash", "dash", "ksh", "zsh", NULL};
-    return is_among(interpreter, shells) && option[0] == '-' && option[1] != '-' && strchr(option, 'c');
+static bool announces_script(const struct command_reader *r, const char *option) {
+    const bool is_for_shell = r->place == AT_SCRIPT && r->interpreter->names == shells;
+    return is_for_shell && option[0] == '-' && option[1] != '-' && strchr(option, 'c');
 }
 
 bool input_is_program(shoal_strings command, const char *name) {
-    enum word_place place = AT_COMMAND;
-    const char *interpreter = "";
+    struct command_reader reader = {.place = AT_COMMAND};
+    bool has_script = false;
     if (has_program_name(name)) {
         return true;
     }
-    for (shoal_strings word = command; *word && place != AT_ARGUMENT; word++) {
-        if (names_input(*word, name)) {
+    for (shoal_strings word = command; *word; word++) {
+        const bool is_first_operand = reader.place == AT_SCRIPT && !strchr("-+", (*word)[0]);
+        if (has_script && is_first_operand) {
+            return script_runs(*word, word + 1, name);
+        }
+        if (runs_input(&reader, *word, name)) {
             return true;
         }
-        if (word[1] && takes_script(interpreter, *word)) {
-            return script_runs(word[1], name);
-        }
-        if (place == AT_COMMAND) {
-            interpreter = *word;
-        }
-        place = place_after(place, *word);
+        has_script |= announces_script(&reader, *word);
+        pass_word(&reader, *word);
     }
     return false;
 }
 
 /* Some disks make every file executable, so the mode of "today.csv" means nothing. */
-bool input_listing_has_program(const struct input_listing *listing) {
+bool input_listing_has_program(shoal_strings command, const struct input_listing *listing) {
     for (size_t i = 0; i < listing->count; i++) {
         const struct input_member *member = &listing->members[i];
         const bool is_executable = S_ISREG(member->mode) && (member->mode & S_IXUSR);
-        if (has_program_name(member->path) || (is_executable && !strchr(base_name(member->path), '.'))) {
+        if (input_is_program(command, member->name) || (is_executable && !strchr(base_name(member->path), '.'))) {
             return true;
         }
     }

@@ -6,7 +6,7 @@
 
 /* Whether the input has the name of a program, or the command runs it or a file below it. */
 bool input_is_program(shoal_strings command, const char *name);
-/* Whether a directory holds a file with the name of a program, or an executable one without an extension. */
-bool input_listing_has_program(const struct input_listing *listing);
+/* Whether a directory holds such a file, or an executable one without an extension. */
+bool input_listing_has_program(shoal_strings command, const struct input_listing *listing);
 
 #endif

@@ -177,7 +177,7 @@ static int pin_directory(struct submit_args *args, struct shoal *shoal, const ch
                          struct shoal_job_pin *out, char error[INPUT_ERROR_SIZE]) {
     struct input_listing listing;
     int rc = input_list(shoal, name, &listing, error);
-    if (rc == 0 && (!follows || input_listing_has_program(&listing))) {
+    if (rc == 0 && (!follows || input_listing_has_program(args->spec.command, &listing))) {
         rc = input_listing_stat(&listing, shoal, error);
         *out = input_listing_pin(&listing);
         if (has_link_or_empty_directory(&listing)) {

@@ -1,4 +1,5 @@
 /* The inputs that a schedule pins by itself. */
+#include <stdio.h>
 #include <sys/stat.h>
 
 #include "cli/jobs/input_program.h"
@@ -19,6 +20,40 @@ TEST(an_input_that_the_command_runs_is_a_program) {
     assert_true(input_is_program(SCRIPT("n=$(perl 'a/x y')"), "a/x y"));
     assert_true(input_is_program(SCRIPT("sh <a/x"), "a/x"));
     assert_true(input_is_program(COMMAND("bash", "-ec", "if true; then \"$PWD/a/x\"; fi"), "a/x"));
+}
+
+TEST(options_and_wrappers_do_not_hide_a_program) {
+    (void)state;
+    assert_true(input_is_program(COMMAND("bash", "-euo", "pipefail", "-c", "sh a/x"), "a/x"));
+    assert_true(input_is_program(COMMAND("bash", "-c", "-o", "pipefail", "date; sh a/x"), "a/x"));
+    assert_true(input_is_program(COMMAND("python3", "-W", "ignore", "a/x"), "a/x"));
+    assert_true(input_is_program(COMMAND("awk", "-F", ",", "-v", "n=1", "-f", "a/x"), "a/x"));
+    assert_true(input_is_program(COMMAND("timeout", "-s", "KILL", "5m", "sh", "a/x"), "a/x"));
+    assert_true(input_is_program(COMMAND("flock", "/tmp/lock", "sh", "-c", ". a/x"), "a/x"));
+    assert_true(input_is_program(SCRIPT("uv run python a/x"), "a/x"));
+    assert_false(input_is_program(COMMAND("bash", "-v", "job", "a/x"), "a/x"));
+    assert_false(input_is_program(COMMAND("awk", "-F", ",", "1", "a/x"), "a/x"));
+    assert_false(input_is_program(COMMAND("timeout", "5m", "jq", ".", "a/x"), "a/x"));
+    assert_false(input_is_program(SCRIPT("time date; grep node a/x"), "a/x"));
+}
+
+TEST(a_script_can_run_its_argument) {
+    (void)state;
+    assert_true(input_is_program(COMMAND("sh", "-c", "sh \"$1\" >out", "sh", "a/x"), "a/x"));
+    assert_true(input_is_program(COMMAND("sh", "-c", ". ${0}", "a/x"), "a/x"));
+    assert_true(input_is_program(COMMAND("sh", "-c", "perl \"$@\"", "sh", "a/x", "a/data"), "a/x"));
+    assert_false(input_is_program(COMMAND("sh", "-c", "perl \"$@\"", "sh", "a/x", "a/data"), "a/data"));
+    assert_false(input_is_program(COMMAND("sh", "-c", "sh $9; sh $; sh ${", "a/x"), "a/x"));
+}
+
+TEST(a_script_can_run_an_input_from_another_directory) {
+    (void)state;
+    assert_true(input_is_program(SCRIPT("cd a && sh x"), "a/x"));
+    assert_true(input_is_program(SCRIPT("cd a; ./bin/x"), "a/bin/x"));
+    assert_true(input_is_program(SCRIPT("cd data && . ../a/x"), "a/x"));
+    assert_true(input_is_program(SCRIPT("top=$PWD; cd data; sh \"$top/a/x\""), "a/x"));
+    assert_false(input_is_program(SCRIPT("cd a && sort sort"), "a/sort"));
+    assert_false(input_is_program(SCRIPT("cd data && sh ../a/x x"), "data/x"));
 }
 
 TEST(an_input_with_the_name_of_a_program_is_one) {
@@ -53,14 +88,17 @@ TEST(an_input_that_the_command_reads_is_data) {
 }
 
 static bool holds_program(const char *path, uint32_t mode) {
-    struct input_member member = {.path = path, .mode = mode};
-    return input_listing_has_program(&(const struct input_listing){&member, 1});
+    char name[SHOAL_NAME_MAX + 1];
+    (void)snprintf(name, sizeof(name), "a/%s", path);
+    struct input_member member = {.name = name, .path = path, .mode = mode};
+    return input_listing_has_program(SCRIPT("cd a && sh report"), &(const struct input_listing){&member, 1});
 }
 
 TEST(a_directory_is_code_if_it_holds_a_program) {
     (void)state;
     assert_true(holds_program("pkg/__init__.py", 0));
     assert_true(holds_program("bin/tool", S_IFREG | 0755));
+    assert_true(holds_program("report", S_IFREG | 0644));
     assert_false(holds_program("today.csv", S_IFREG | 0755));
     assert_false(holds_program("today", S_IFREG | 0644));
     assert_false(holds_program("days/", S_IFDIR | 0755));
