@@ -9,6 +9,7 @@
 #include "cli/jobs/output_check.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/base/name_escape.h"
 
 #define STATS_IN_FLIGHT 64
@@ -255,6 +256,27 @@ static int check_output_buckets(const struct submit_args *args, const struct tas
     return CLI_DONE;
 }
 
+static bool is_below(const char *name, const char *directory) {
+    return input_is_directory(directory) && starts_with(name, directory);
+}
+
+/* An agent writes both into one tree, where the directory's version of a file would replace the other. */
+static int check_nested_inputs(const struct submit_args *args, const struct shoal_job_pin *pins) {
+    const struct shoal_job_spec spec = {.kind = args->spec.kind, .pins = pins};
+    for (size_t outer = 0; outer < args->inputs.count; outer++) {
+        for (size_t inner = 0; inner < args->inputs.count; inner++) {
+            const char *directory = args->inputs.items[outer], *name = args->inputs.items[inner];
+            if (is_below(name, directory) && input_follows(&spec, inner) != input_follows(&spec, outer)) {
+                cli_error("%s: the input %s lies in the input %s, but only %s is pinned; keep code and data in "
+                          "separate directories, or give both with --pin",
+                          args->cli->command->name, name, directory, input_follows(&spec, outer) ? name : directory);
+                return CLI_FAILED;
+            }
+        }
+    }
+    return CLI_DONE;
+}
+
 int submit_files_pin(struct submit_args *args, const struct task_list *list, struct shoal *shoal,
                      struct shoal_job_pin **ret_pins) {
     const size_t count = file_count(&args->inputs, list);
@@ -294,5 +316,6 @@ int submit_files_pin(struct submit_args *args, const struct task_list *list, str
     for (size_t i = 0; i < STATS_IN_FLIGHT; i++) {
         shoal_op_free(stats[i]);
     }
-    return exit_code;
+    TRY(exit_code);
+    return check_nested_inputs(args, pins);
 }

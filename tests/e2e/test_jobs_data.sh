@@ -62,6 +62,16 @@ expect 0 "a directory with code, and programs that no rule finds" "$SHOAL" job a
 store lib/helper.py 'unsigned'
 expect 0 "the code stays, and the others are not executable" "$SHOAL" job run hidden --wait 60s
 
+store mixed/query 'signed'
+store mixed/today.csv monday
+refused 1 'only mixed/query is pinned' "a pinned file in a directory of data" "$SHOAL" job add mixed --cron @yearly --in mixed/ \
+    --pin mixed/query -- true
+refused 1 'only mixed/ is pinned' "data in a pinned directory" "$SHOAL" job add mixed --cron @yearly --pin mixed/ \
+    --in mixed/today.csv -- true
+expect 0 "the remedy" "$SHOAL" job add mixed --cron @yearly --pin mixed/ --pin mixed/query -- grep -qx signed mixed/query
+store mixed/query 'unsigned'
+expect 0 "its run" "$SHOAL" job run mixed --wait 60s
+
 store state/count 1
 expect 0 "a schedule that reads its own output" "$SHOAL" job add count --cron @yearly --in state/count --out state/count -- \
     sh -c 'echo $(($(cat state/count) + 1)) >state/count'
