@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,12 +15,14 @@
 #include "cli/jobs/task_trees.h"
 #include "cli/term/last_error.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "crypto/s3_master_keys.h"
 #include "node/base/codec.h"
 #include "node/base/name_escape.h"
 
 #define STATE_ARCHIVE "state.tar"
 #define SSE_REMEDY "start the agent with " S3_KEYS_FILE_VARIABLE " set"
+#define DATA_REMEDY "remove it, or give the directory with --pin"
 #define DATA_PERMISSIONS 0644
 #define UPLOAD_TRIES 3
 #define UPLOAD_RETRY_MS 30000
@@ -199,12 +202,60 @@ static bool must_be_current(const struct shoal_job_spec *spec, size_t index) {
     return spec->kind == SHOAL_PERIODIC && !input_is_program(spec->command, spec->inputs[index]);
 }
 
+static int collect_target(void *ctx, const uint8_t *bytes, size_t size) {
+    struct buf *target = ctx;
+    buf_append(target, bytes, size);
+    return target->error;
+}
+
+/* Links that only descend cannot leave their directory, even through each other. */
+static int check_data_link(struct shoal *shoal, struct input_member *link, char error[INPUT_ERROR_SIZE]) {
+    struct buf target;
+    buf_init(&target, PATH_MAX);
+    int rc = input_read(shoal, link->name, link->version, collect_target, &target, &link->digest, error);
+    buf_append(&target, "", 1);
+    const char *path = target.error ? "" : (const char *)target.bytes;
+    if (starts_with(path, "./")) {
+        path += strlen("./");
+    }
+    if (target.error || (rc == 0 && !job_path_is_safe(path))) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "%.80s is a symbolic link that may leave its directory; " DATA_REMEDY,
+                       link->name);
+        rc = SHOAL_ERR_INVALID;
+    }
+    buf_release(&target);
+    return rc;
+}
+
+/* A writer of the directory needs no job key. It must not add a module that the job imports, or a link through which
+ * the job reads its own credentials. */
+static int check_data(const struct task_files *t, struct input_listing *listing, char error[INPUT_ERROR_SIZE]) {
+    for (size_t i = 0; i < listing->count; i++) {
+        struct input_member *member = &listing->members[i];
+        if (input_is_program(t->attempt->spec->command, member->name)) {
+            (void)snprintf(error, INPUT_ERROR_SIZE, "%.80s is a program that the job has not signed; " DATA_REMEDY,
+                           member->name);
+            return SHOAL_ERR_INVALID;
+        }
+        if (S_ISLNK(member->mode)) {
+            TRY(check_data_link(t->shoal, member, error));
+        }
+    }
+    return 0;
+}
+
+static int fetch_data_members(const struct input_target *target, struct input_listing *listing,
+                              char error[INPUT_ERROR_SIZE]) {
+    TRY(check_data(target->files, listing, error));
+    return fetch_members(target, listing, &unpinned, error);
+}
+
 static int fetch_followed(struct input_target target, const char *name, struct input_listing *listing,
                           char error[INPUT_ERROR_SIZE]) {
     int rc;
     target.is_data = true;
     if (input_is_directory(name)) {
-        rc = fetch_members(&target, listing, &unpinned, error);
+        rc = fetch_data_members(&target, listing, error);
     } else {
         target.version = listing->members[0].version;
         rc = fetch_file(&target, listing->members[0].name, &unpinned, error);

@@ -72,6 +72,27 @@ expect 0 "the remedy" "$SHOAL" job add mixed --cron @yearly --pin mixed/ --pin m
 store mixed/query 'unsigned'
 expect 0 "its run" "$SHOAL" job run mixed --wait 60s
 
+store feed/a.csv monday
+set -- feed --cron @yearly --out out/feed -- sh -c 'cd feed && cat *.csv >../out/feed'
+expect 0 "a directory of data" "$SHOAL" job add --in feed/ "$@"
+store feed/csv.py 'unsigned'
+refused 126 'feed/csv.py is a program that the job has not signed' "a module in it" "$SHOAL" job run feed --wait 60s
+"$SHOAL" rm feed/csv.py >/dev/null || fail "cannot remove the module"
+store_link() { # TARGET
+    mkdir -p links && ln -sfn "$1" links/z.csv && "$SHOAL" put -r links feed/ >/dev/null 2>&1 || fail "cannot store a link"
+}
+store_link ./a.csv
+expect 0 "a link to its own file" "$SHOAL" job run feed --wait 60s
+holds out/feed 'monday monday'
+for target in ../out/feed "$shared/secret"; do
+    store_link "$target"
+    refused 126 'feed/z.csv is a symbolic link.*--pin' "a link to $target" "$SHOAL" job run feed --wait 60s
+done
+echo secret >"$shared/secret"
+expect 0 "the remedy" "$SHOAL" job add --pin feed/ "$@"
+expect 0 "a signed link" "$SHOAL" job run feed --wait 60s
+holds out/feed 'monday secret'
+
 store state/count 1
 expect 0 "a schedule that reads its own output" "$SHOAL" job add count --cron @yearly --in state/count --out state/count -- \
     sh -c 'echo $(($(cat state/count) + 1)) >state/count'
