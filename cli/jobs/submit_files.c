@@ -96,6 +96,16 @@ static int compare_outputs(const void *first, const void *second) {
     return (a->line > b->line) - (a->line < b->line);
 }
 
+/* An item that ends with a slash makes a directory of an output. Agents would take it for a file, and claim no names.
+ */
+static bool may_share_directories(const struct submit_args *args) {
+    return args->outputs.count != 1 || args->parsed.is_template || input_is_directory(args->outputs.items[0]);
+}
+
+static bool is_below(const char *name, const char *directory) {
+    return input_is_directory(directory) && starts_with(name, directory);
+}
+
 static int check_outputs_differ(struct submit_args *args, const struct task_list *list) {
     const size_t count = file_count(&args->outputs, list);
     struct output_name *outputs = calloc(count + 1, sizeof(*outputs));
@@ -114,6 +124,13 @@ static int check_outputs_differ(struct submit_args *args, const struct task_list
                             "%s: lines %zu and %zu of the list both write %.200s; put {} into --out, and list each "
                             "item once",
                             args->cli->command->name, outputs[i].line, outputs[i + 1].line, outputs[i].name);
+        }
+        const bool is_nested = i + 1 < count && is_below(outputs[i + 1].name, outputs[i].name);
+        if (rc == CLI_END && is_nested && !may_share_directories(args)) {
+            rc = cli_refuse(args->cli,
+                            "%s: lines %zu and %zu of the list can both write %.200s; remove one, or give --out a "
+                            "directory without {}",
+                            args->cli->command->name, outputs[i].line, outputs[i + 1].line, outputs[i + 1].name);
         }
         free(outputs[i].name);
     }
@@ -254,10 +271,6 @@ static int check_output_buckets(const struct submit_args *args, const struct tas
         return cli_exit_of(rc);
     }
     return CLI_DONE;
-}
-
-static bool is_below(const char *name, const char *directory) {
-    return input_is_directory(directory) && starts_with(name, directory);
 }
 
 /* An agent writes both into one tree, where the directory's version of a file would replace the other. */

@@ -156,6 +156,13 @@ expect 1 "two outputs that meet" "$SHOAL" run --each list --out res/{}/own --out
     sh -c 'echo "$1" >"res/$1/own"; [ "$1" -ne 4 ] || { mkdir res/1; echo 4 >res/1/own; }' sh {}
 complains 'res/1/own is also an output of task [03]'
 
+printf 'a/\nb/\n' >directories
+set -- --each directories -- sh -c 'mkdir -p "nest/$1"; echo "$1" >"nest/$1own"' sh {}
+expect 0 "items that are directories" "$SHOAL" run --out nest/{} "$@"
+echo a/c/ >>directories
+refused 2 'lines 1 and 3 of the list can both write nest/a/c/' "one that lies in another" "$SHOAL" run --out nest/{} "$@"
+expect 0 "the remedy" "$SHOAL" run --out nest/ "$@"
+
 expect 0 "the removal of a job" "$SHOAL" job rm clash
 ! "$SHOAL" ls -r jobs/ | grep /clash/ || fail "its claims remain"
 stop_agents
