@@ -144,6 +144,19 @@ wait_for 60 "that agent stops the schedule" tick_is_disowned
 
 refused 1 'only itself' "a client names another owner" as intern kv put jobs/default job/plain/client x
 
+# Without its records, a stopped service would keep its grant for its grace period, whoever is revoked.
+log_in erin --prefix jobs/ --prefix app/
+has_no_grants() { # JOB
+    ! has_grants "$1"
+}
+add_service erin stopped app/
+as erin kv put jobs/default job/stopped/stop '' >/dev/null && as erin kv rm jobs/default job/stopped/client >/dev/null ||
+    fail "cannot stop a service and remove its owner"
+wait_for 60 "the stopped service loses its grant" has_no_grants stopped
+add_service erin removed app/
+as erin kv rm jobs/default job/removed/spec >/dev/null || fail "cannot remove a specification"
+wait_for 60 "the removed service loses its grant" has_no_grants removed
+
 # Only the loss of rights ends this service before its grace period.
 as intern kv rm jobs/default job/shop/client >/dev/null || fail "cannot remove the record of an owner"
 await_disowned shop

@@ -108,6 +108,16 @@ static void disown(struct jobs_agent *a, const struct jobs_job *job, const char 
     }
 }
 
+/* Any client of the pool can stop a job and remove its records. No revocation could then end the grace period. */
+static void end_ownerless_grants(struct jobs_agent *a) {
+    struct jobs_attempt *attempt;
+    TAILQ_FOREACH(attempt, &a->attempts, link) {
+        const struct jobs_job *job = jobs_find_job(&a->pool, attempt->job);
+        const bool has_grant = attempt->bytes.size > 0 && jobs_setting(&attempt->start.job.spec, "grant", NULL);
+        attempt->exceeds_rights |= has_grant && (!job || has_lost_owner(job));
+    }
+}
+
 void jobs_step_owners(struct jobs_agent *a) {
     const struct jobs_job *next = NULL;
     const struct client_op *last = a->disowning.op;
@@ -121,6 +131,7 @@ void jobs_step_owners(struct jobs_agent *a) {
         return;
     }
 
+    end_ownerless_grants(a);
     JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
         if (job->finished || !job->readable) {
             continue;
