@@ -181,7 +181,8 @@ const struct cli_command command_client = {
         "have already logged in with those tickets remain; 'show' prints each client's creator.\n\n"
         "'set' replaces all rights of a client, which keeps its key, and revokes the same tickets. 'show'\n"
         "prints when the client was last connected, to within 10 minutes.\n\n"
-        "Both stop and list the client's jobs that exceed its rights; 'shoal job adopt' resumes one. They also\n"
-        "list the jobs from release 0.9.0 or earlier that need rights, because those have no known owner.\n",
+        "Both stop and list the client's jobs that exceed its rights; 'shoal job adopt' resumes one. They\n"
+        "also list the jobs from release 0.9.0 or earlier that need rights, because those have no known\n"
+        "owner, and the jobs with grants that a job owns.\n",
     .run = client_run,
 };

@@ -16,7 +16,7 @@ static void print_line(const struct shoal_job_finding *finding) {
     if (finding->reason) {
         printf("stopped job %s of pool %s: %s\n", finding->name, finding->pool, finding->reason);
     } else {
-        printf("job %s of pool %s continues, and may be this client's: release 0.9.0 or earlier recorded no owner\n",
+        printf("job %s of pool %s continues, and may be this client's: it has no recorded owner, or a job owns it\n",
                finding->name, finding->pool);
     }
 }

@@ -13,5 +13,5 @@ void job_grant_prefix(const char *name, const char *files, char out[JOB_GRANT_PR
     struct digest digest;
     digest_of(files, strlen(files), &digest);
     hex_encode(digest.bytes, TAG_SIZE, tag);
-    (void)snprintf(out, JOB_GRANT_PREFIX_SIZE, "job.%.26s.%s", name, tag);
+    (void)snprintf(out, JOB_GRANT_PREFIX_SIZE, JOB_GRANT_START "%.26s.%s", name, tag);
 }

@@ -3,6 +3,7 @@
 #ifndef SHOAL_JOB_GRANT_NAME_H
 #define SHOAL_JOB_GRANT_NAME_H
 
+#define JOB_GRANT_START "job."
 #define JOB_GRANT_PREFIX_SIZE 38
 #define JOB_GRANT_RANDOM_SIZE 5 /* bytes whose hexadecimal digits complete a name */
 

@@ -144,6 +144,15 @@ wait_for 60 "that agent stops the schedule" tick_is_disowned
 
 refused 1 'only itself' "a client names another owner" as intern kv put jobs/default job/plain/client x
 
+log_in frank --prefix jobs/ --prefix app/
+add_service frank loop app/ --grant jobs/
+env -u SHOAL_DATA SHOAL_CREDENTIALS="$(cat "$shared/loop.credentials")" "$SHOAL" job adopt loop >/dev/null 2>&1 ||
+    fail "a job cannot adopt itself"
+expect 0 "the revocation of its submitter" "$SHOAL" client revoke frank
+says_line '^job loop of pool default continues'
+expect 0 "the revocation of its own client" "$SHOAL" client revoke "$(job_json loop .owner)"
+await_disowned loop
+
 # Without its records, a stopped service would keep its grant for its grace period, whoever is revoked.
 log_in erin --prefix jobs/ --prefix app/
 has_no_grants() { # JOB

@@ -6,6 +6,8 @@
 #include "cli/jobs/scheduler/txn_internal.h"
 #include "cli/lib/core/remote.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
+#include "node/base/job_grant.h"
 
 #define POOL_SPACES "jobs/"
 
@@ -86,6 +88,11 @@ static void take_spaces(struct jobs_review *r) {
     }
 }
 
+/* With a grant for its pool, a job can adopt itself, and so outlast the client that has submitted it. */
+static bool may_own_itself(const struct jobs_job *job, const struct jobs_owner_record *owner) {
+    return starts_with(owner->name, JOB_GRANT_START) && jobs_setting(&job->job.spec, "grant", NULL);
+}
+
 /* Sets `finding`, and returns whether the job is one. An agent may have stopped it already. */
 static bool examine(struct jobs_review *r, const struct jobs_job *job) {
     const struct jobs_owner_record *owner = jobs_owner_of(job);
@@ -104,7 +111,10 @@ static bool examine(struct jobs_review *r, const struct jobs_job *job) {
     if (r->is_preview) {
         return has_key && !job->finished && jobs_explain_excess(spec, owner->name, NULL, r->finding.reason);
     }
-    if (strcmp(owner->name, r->owner) != 0 || (job->finished && !jobs_is_disowned(job))) {
+    if (strcmp(owner->name, r->owner) != 0) {
+        return !job->finished && may_own_itself(job, owner);
+    }
+    if (job->finished && !jobs_is_disowned(job)) {
         return false;
     }
     return jobs_explain_excess(spec, owner->name, has_key ? &r->client.grant.rights : NULL, r->finding.reason);
