@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/jobs/input_pin.h"
+#include "cli/jobs/input_program.h"
 #include "cli/jobs/output_check.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/prefix.h"
 #include "node/base/name_escape.h"
 
 #define STATS_IN_FLIGHT 64
@@ -95,6 +96,16 @@ static int compare_outputs(const void *first, const void *second) {
     return (a->line > b->line) - (a->line < b->line);
 }
 
+/* An item that ends with a slash makes a directory of an output. Agents would take it for a file, and claim no names.
+ */
+static bool may_share_directories(const struct submit_args *args) {
+    return args->outputs.count != 1 || args->parsed.is_template || input_is_directory(args->outputs.items[0]);
+}
+
+static bool is_below(const char *name, const char *directory) {
+    return input_is_directory(directory) && starts_with(name, directory);
+}
+
 static int check_outputs_differ(struct submit_args *args, const struct task_list *list) {
     const size_t count = file_count(&args->outputs, list);
     struct output_name *outputs = calloc(count + 1, sizeof(*outputs));
@@ -113,6 +124,13 @@ static int check_outputs_differ(struct submit_args *args, const struct task_list
                             "%s: lines %zu and %zu of the list both write %.200s; put {} into --out, and list each "
                             "item once",
                             args->cli->command->name, outputs[i].line, outputs[i + 1].line, outputs[i].name);
+        }
+        const bool is_nested = i + 1 < count && is_below(outputs[i + 1].name, outputs[i].name);
+        if (rc == CLI_END && is_nested && !may_share_directories(args)) {
+            rc = cli_refuse(args->cli,
+                            "%s: lines %zu and %zu of the list can both write %.200s; remove one, or give --out a "
+                            "directory without {}",
+                            args->cli->command->name, outputs[i].line, outputs[i + 1].line, outputs[i + 1].name);
         }
         free(outputs[i].name);
     }
@@ -166,27 +184,52 @@ static bool has_link_or_empty_directory(const struct input_listing *listing) {
     return false;
 }
 
-static int pin_directory(struct submit_args *args, struct shoal *shoal, const char *name, struct shoal_job_pin *out,
-                         char error[INPUT_ERROR_SIZE]) {
+/* Whether each run reads the present versions of the input, as far as its name decides that. */
+static bool may_follow(const struct submit_args *args, const char *input) {
+    struct shoal_version version;
+    return args->spec.kind == SHOAL_PERIODIC && !submit_args_pins(args, input, &version) &&
+           !input_is_program(args->spec.command, input);
+}
+
+static int pin_directory(struct submit_args *args, struct shoal *shoal, const char *name, bool follows,
+                         struct shoal_job_pin *out, char error[INPUT_ERROR_SIZE]) {
     struct input_listing listing;
     int rc = input_list(shoal, name, &listing, error);
-    if (rc == 0) {
+    if (rc == 0 && (!follows || input_listing_has_program(args->spec.command, &listing))) {
         rc = input_listing_stat(&listing, shoal, error);
+        *out = input_listing_pin(&listing);
+        if (has_link_or_empty_directory(&listing)) {
+            job_settings_need(&args->parsed, FEATURE_0_5);
+        }
     }
-    if (has_link_or_empty_directory(&listing)) {
-        job_settings_need(&args->parsed, FEATURE_0_5);
-    }
-    *out = input_listing_pin(&listing);
     input_listing_release(&listing);
     return rc;
 }
 
-static int pin_name(struct submit_args *args, struct shoal *shoal, const char *name, struct shoal_op *stat,
-                    struct shoal_job_pin *out, char error[INPUT_ERROR_SIZE]) {
+/* An input that follows its name keeps a pin of zeros. It must exist too, because its name may be misspelled. */
+static int pin_name(struct submit_args *args, struct shoal *shoal, const char *name, bool follows,
+                    struct shoal_op *stat, struct shoal_job_pin *out, char error[INPUT_ERROR_SIZE]) {
+    const struct shoal_file *file;
     if (input_is_directory(name)) {
-        return pin_directory(args, shoal, name, out, error);
+        return pin_directory(args, shoal, name, follows, out, error);
+    }
+    if (follows && shoal_file_info(stat, &file) == 0) {
+        return 0;
     }
     return input_pin_stat(shoal, name, stat, out, error);
+}
+
+static struct shoal_op *stat_input(const struct submit_args *args, struct shoal *shoal, size_t index,
+                                   const char *name) {
+    struct shoal_version version;
+    (void)submit_args_pins(args, args->inputs.items[index % args->inputs.count], &version);
+    return shoal_stat(shoal, name, &version);
+}
+
+static bool names_version(const struct submit_args *args, const char *input) {
+    static const struct shoal_version current;
+    struct shoal_version version;
+    return submit_args_pins(args, input, &version) && memcmp(&version, &current, sizeof(version)) != 0;
 }
 
 static int pin_one(struct submit_args *args, const struct task_list *list, struct shoal *shoal, size_t index,
@@ -194,15 +237,18 @@ static int pin_one(struct submit_args *args, const struct task_list *list, struc
     char error[INPUT_ERROR_SIZE];
     char place[PLACE_SIZE], escaped[SHOAL_NAME_MAX + 1];
     char *name = file_name(args, &args->inputs, list, index, NULL);
+    const bool follows = may_follow(args, args->inputs.items[index % args->inputs.count]);
 
-    int rc = pin_name(args, shoal, name, stat, out, error);
+    int rc = pin_name(args, shoal, name, follows, stat, out, error);
     if (rc == SHOAL_ERR_NOT_FOUND && input_escaped_name(name, escaped)) {
-        struct shoal_op *second_stat = shoal_stat(shoal, escaped, NULL);
-        rc = pin_name(args, shoal, escaped, second_stat, out, error);
+        struct shoal_op *second_stat = stat_input(args, shoal, index, escaped);
+        rc = pin_name(args, shoal, escaped, follows, second_stat, out, error);
         shoal_op_free(second_stat);
         job_settings_need(&args->parsed, FEATURE_0_6);
     }
-    if (rc != 0) {
+    if (rc == SHOAL_ERR_NOT_FOUND && names_version(args, name)) {
+        cli_error("%s: the input %s has no such version; see 'shoal ls --versions'", args->cli->command->name, name);
+    } else if (rc != 0) {
         cli_error("%s: %s%s", args->cli->command->name, place_of(&args->inputs, list, index, place), error);
     }
     free(name);
@@ -227,6 +273,23 @@ static int check_output_buckets(const struct submit_args *args, const struct tas
     return CLI_DONE;
 }
 
+/* An agent writes both into one tree, where the directory's version of a file would replace the other. */
+static int check_nested_inputs(const struct submit_args *args, const struct shoal_job_pin *pins) {
+    const struct shoal_job_spec spec = {.kind = args->spec.kind, .pins = pins};
+    for (size_t outer = 0; outer < args->inputs.count; outer++) {
+        for (size_t inner = 0; inner < args->inputs.count; inner++) {
+            const char *directory = args->inputs.items[outer], *name = args->inputs.items[inner];
+            if (is_below(name, directory) && input_follows(&spec, inner) != input_follows(&spec, outer)) {
+                cli_error("%s: the input %s lies in the input %s, but only %s is pinned; keep code and data in "
+                          "separate directories, or give both with --pin",
+                          args->cli->command->name, name, directory, input_follows(&spec, outer) ? name : directory);
+                return CLI_FAILED;
+            }
+        }
+    }
+    return CLI_DONE;
+}
+
 int submit_files_pin(struct submit_args *args, const struct task_list *list, struct shoal *shoal,
                      struct shoal_job_pin **ret_pins) {
     const size_t count = file_count(&args->inputs, list);
@@ -246,7 +309,7 @@ int submit_files_pin(struct submit_args *args, const struct task_list *list, str
         for (; started < count && started < i + STATS_IN_FLIGHT; started++) {
             char *name = file_name(args, &args->inputs, list, started, NULL);
             if (!repeats_first_task(args, started) && !input_is_directory(name)) {
-                stats[started % STATS_IN_FLIGHT] = shoal_stat(shoal, name, NULL);
+                stats[started % STATS_IN_FLIGHT] = stat_input(args, shoal, started, name);
             }
             free(name);
         }
@@ -266,5 +329,6 @@ int submit_files_pin(struct submit_args *args, const struct task_list *list, str
     for (size_t i = 0; i < STATS_IN_FLIGHT; i++) {
         shoal_op_free(stats[i]);
     }
-    return exit_code;
+    TRY(exit_code);
+    return check_nested_inputs(args, pins);
 }

@@ -55,6 +55,14 @@ struct shoal_op *shoal_pool_watch(struct shoal *s, const char *pool) {
     return lib_started(op, jobs_watch(s->core, NULL, lib_pool_name(pool)));
 }
 
+struct shoal_op *shoal_job_watch(struct shoal *s, const char *pool, const char *name) {
+    struct shoal_op *op = lib_begin(s, &pool_family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, jobs_watch_job(s->core, NULL, lib_pool_name(pool), name));
+}
+
 static int take_view(struct shoal_op *op, void *ret_revision) {
     TRY(jobs_watch_update(op->core));
     if (ret_revision) {
@@ -138,7 +146,16 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
     if (!job->stopped && job->next_tick_ms != CLIENT_NEVER) {
         p->job.next_ms = job->next_tick_ms;
     }
-    if (!job->finished) {
+    if (jobs_owner_of(job)) {
+        p->job.owner = job->client.name;
+    }
+    p->job.needs_rights = jobs_needs_rights(spec);
+    p->job.disowned = jobs_is_disowned(job);
+    if (p->job.disowned) {
+        p->obstacle = jobs_path("%s; %s", job->stop_reason,
+                                spec->kind == JOBS_BATCH ? "submit it again" : "'shoal job adopt' resumes it");
+        p->job.obstacle = p->obstacle.text;
+    } else if (!job->finished) {
         p->job.obstacle = obstacle_of(p, job);
     }
     if (job->update.failure[0] != '\0' && (p->job.updating || p->job.rolled_back)) {

@@ -124,6 +124,7 @@ static int apply_spec(struct jobs_job *job, const struct space_row *row) {
 
     job->halts = jobs_setting(&job->job.spec, "halt", NULL) != NULL;
     job->finished = false;
+    job->owner_check = (struct jobs_owner_check){0};
     clear_admission(job);
     find_next_tick(job);
     return 0;
@@ -180,6 +181,20 @@ static void apply_request(struct jobs_request *request, const struct space_row *
     }
 }
 
+static void apply_stop(struct jobs_job *job, const struct space_row *row) {
+    struct jobs_refusal_record record;
+    job->has_stop = row->version != 0;
+    job->stop_revision = revision_of(row);
+    (void)jobs_record_decode(&jobs_refusal_schema, row->value, &record);
+    jobs_copy_text(job->stop_reason, sizeof(job->stop_reason), job->has_stop ? record.reason : NULL);
+}
+
+static void apply_owner(struct jobs_job *job, const struct space_row *row) {
+    (void)jobs_record_decode(&jobs_owner_schema, row->value, &job->client);
+    job->client_revision = revision_of(row);
+    job->owner_check = (struct jobs_owner_check){0};
+}
+
 /* Returns the rest of the key, or NULL if it lacks the prefix. */
 static char *after(char *key, const char *prefix) {
     if (strncmp(key, prefix, strlen(prefix)) != 0) {
@@ -191,7 +206,7 @@ static char *after(char *key, const char *prefix) {
 static bool has_no_keys(const struct jobs_job *job) {
     return job->revision == 0 && job->progress_revision == 0 && !job->has_stop && !job->has_owner &&
            job->update_revision == 0 && job->fallback_size == 0 && job->tasks.count == 0 && job->refusals.count == 0 &&
-           job->request.revision == 0 && job->approval.revision == 0;
+           job->request.revision == 0 && job->approval.revision == 0 && job->client_revision == 0;
 }
 
 static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const struct space_row *row,
@@ -222,7 +237,9 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
     } else if (strcmp(leaf, JOBS_APPROVAL_LEAF) == 0) {
         apply_request(&job->approval, row);
     } else if (strcmp(leaf, "stop") == 0) {
-        job->has_stop = row->version != 0;
+        apply_stop(job, row);
+    } else if (strcmp(leaf, JOBS_OWNER_LEAF) == 0) {
+        apply_owner(job, row);
     } else if (strcmp(leaf, "owner") == 0) {
         job->has_owner = row->version != 0;
     } else if (task) {
@@ -253,7 +270,8 @@ int jobs_pool_apply(struct jobs_pool *pool, const struct space_row *row, uint64_
     if (!name || !jobs_name_is_valid(name)) {
         return 0;
     }
-    if (leaf && strcmp(kind, "job") == 0) {
+    const bool is_ignored = pool->only_job[0] != '\0' && strcmp(name, pool->only_job) != 0;
+    if (leaf && strcmp(kind, "job") == 0 && !is_ignored) {
         return apply_job(pool, name, leaf, row, now_ms);
     }
     if (leaf) {
@@ -363,43 +381,4 @@ int jobs_pool_update(struct jobs_pool *pool, struct client_op *op) {
     }
     jobs_pool_derive(pool, client_now_ms(op->client));
     return rc == CLIENT_PENDING ? 0 : rc;
-}
-
-/* ---- watching only ---------------------------------------------------------------------------------------------- */
-
-struct jobs_watch {
-    struct client_op op;
-    struct jobs_pool pool;
-};
-
-static void watch_release(struct client_op *op) {
-    jobs_pool_release(&((struct jobs_watch *)op)->pool);
-}
-
-struct client_op *jobs_watch(struct client *client, struct client_op *parent, const char *pool) {
-    static const struct client_op_type type = {.step = client_op_notify, .release = watch_release};
-    struct jobs_watch *w = client_op_new(client, parent, &type, sizeof(*w));
-    if (!w) {
-        return NULL;
-    }
-    if (jobs_pool_init(&w->pool, &w->op, pool)) {
-        (void)jobs_watch_update(&w->op);
-    }
-    return &w->op;
-}
-
-int jobs_watch_update(struct client_op *op) {
-    struct jobs_pool *pool = &((struct jobs_watch *)op)->pool;
-    if (op->status != CLIENT_PENDING) {
-        return op->status;
-    }
-    const int rc = jobs_pool_update(pool, op);
-    if (rc < 0) {
-        client_op_fail_as(op, rc == ERR_NOMEM ? NULL : pool->watch);
-    }
-    return rc;
-}
-
-const struct jobs_pool *jobs_watch_pool(const struct client_op *op) {
-    return &((const struct jobs_watch *)op)->pool;
 }
