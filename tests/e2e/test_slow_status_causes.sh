@@ -116,6 +116,11 @@ ok "status names rescue --peer when all addresses have changed"
 
 # --- copies taken one node at a time --------------------------------------------------------------------------------
 
+for n in 1 2 3; do # Copies from amid a change of addresses might not find each other.
+    stop_node "$n"
+    start "$n"
+    await_healthy "$n" 3
+done
 for n in 1 2 3; do
     stop_node "$n"
     cp -a "$work/$n" "$work/copy$n"
