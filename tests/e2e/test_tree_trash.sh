@@ -91,7 +91,16 @@ echo mine >www/d/hard
 trashes 1 'and a file that gives way to a hard link' back
 echo 'both names' >src/d/5
 must sync src "$folder"
-trashes 1 'the second name of a file may hide an edit behind the replacement of the first' back
+trashes 0 'the replacement of one name of a file is no edit of the other' back
+mv src/d/hard src/d/renamed
+must sync --delete src "$folder"
+trashes 0 'nor is a new link to it' back
+echo 'third text' >src/d/5
+must sync src "$folder"
+cp -p www/d/5 reference
+expect 0 'an edit of both names during the run keeps their size and time' \
+    env AFTER_OPEN="echo 'BOTH NAMES' >www/d/5; touch -r reference www/d/5" "$TOOLS/tree_pass" 1 "$folder" "$work/www" ''
+holds 'it goes to the trash' grep -rq 'BOTH NAMES' "$trash"
 echo edit >www/d/1
 trashes 0 '--no-trash keeps nothing' back --no-trash
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/tree/copy/directory_internal.h"
+#include "cli/tree/copy/twins.h"
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/tree/disk/metadata_io.h"
@@ -29,6 +30,7 @@ struct file_restoring {
     struct temp_file temp; /* fd -1: the content is a link's target and goes into the worker's block */
     struct metadata_failure failure;
     struct trash_item old;
+    struct twins *twins; /* of the old file, while it is being replaced */
 };
 
 const char *restore_path(const struct tree_restoring *tree, const struct tree_entry *entry, char out[PATH_MAX]) {
@@ -91,15 +93,15 @@ static int receive(struct file_restoring *f) {
     return CLI_DONE;
 }
 
-/* A program can set the mtime back. The ctime also changes when this run replaces another link to the file. */
+/* A program can set the mtime back. A file system that caches each name may show an old ctime for a twin. */
 bool directory_was_written(const struct tree_entry *scanned, const struct stat *now) {
     if ((uint64_t)now->st_size != scanned->size || metadata_time_of(&now->st_mtim) != scanned->metadata.mtime_ns) {
         return true;
     }
-    return !scanned->plan.has_twin && metadata_time_of(&now->st_ctim) != scanned->ctime_ns;
+    return !scanned->twins && metadata_time_of(&now->st_ctim) != scanned->ctime_ns;
 }
 
-/* The new ctime of a twin may hide an edit. */
+/* An unexpected ctime of a twin may hide an edit. */
 bool directory_needs_trash(const struct transfer *t, const struct tree_entry *scanned, const struct stat *now) {
     if (t->options->no_trash || (!S_ISREG(now->st_mode) && !S_ISLNK(now->st_mode))) {
         return false;
@@ -107,7 +109,7 @@ bool directory_needs_trash(const struct transfer *t, const struct tree_entry *sc
     if (!scanned || now->st_ino != scanned->inode || directory_was_written(scanned, now)) {
         return true;
     }
-    return scanned->plan.is_only_copy || metadata_time_of(&now->st_ctim) != scanned->ctime_ns;
+    return scanned->plan.is_only_copy || metadata_time_of(&now->st_ctim) != twins_expected_ctime_ns(scanned);
 }
 
 /* With --update and --no-clobber, a file that was created or edited since the scan must stay too. So must one that
@@ -139,6 +141,7 @@ static int save_old(struct tree_restoring *tree, const struct tree_entry *entry,
 
 static int prepare_replacement(struct file_restoring *f) {
     f->old = (struct trash_item){.parent = f->parent, .name = f->base, .path = f->entry->path};
+    f->twins = twins_begin(f->tree, f->entry->counterpart);
     return save_old(f->tree, f->entry, &f->old);
 }
 
@@ -273,6 +276,8 @@ static int try_to_write(struct file_restoring *f, struct folder_delta *delta) {
     f->temp = (struct temp_file){.directory = f->parent, .fd = -1};
     f->source = (struct tree_file){.side = &f->tree->transfer->source_side, .entry = f->entry, .worker = f->worker};
     const int exit_code = write_entry(f);
+    twins_end(f->tree, f->twins);
+    f->twins = NULL;
     tree_file_close(&f->source);
     temp_file_close(&f->temp);
     return exit_code;
@@ -361,7 +366,11 @@ int restore_hard_link(void *ctx, struct pool_worker *worker, void *action) {
     if (entry->link_target->plan.blocked) {
         return restore_file(ctx, worker, action);
     }
-    int error = make_hard_link(r, entry);
+    struct twins *linked = twins_begin(r, entry->link_target->counterpart);
+    struct twins *replaced = twins_begin(r, entry->counterpart);
+    const int error = make_hard_link(r, entry);
+    twins_end(r, replaced);
+    twins_end(r, linked);
     if (error == NOT_REPLACED) {
         return CLI_FAILED;
     }

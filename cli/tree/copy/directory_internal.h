@@ -11,6 +11,7 @@ struct tree_restoring {
     int root;
     struct reuse_index reusable;
     struct tree_trash trash;
+    pthread_mutex_t twins_lock;
     bool swapped;         /* staged entries have their final names */
     atomic_bool withheld; /* some metadata was not restored for lack of trust or privilege */
     atomic_uint dropped;  /* the volume_losses of the written entries */

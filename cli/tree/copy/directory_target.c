@@ -11,7 +11,7 @@
 #include "cli/term/interrupt.h"
 #include "cli/tree/copy/directory_internal.h"
 #include "cli/tree/plan/file_time.h"
-#include "cli/tree/plan/hard_links.h"
+#include "cli/tree/copy/twins.h"
 #include "cli/tree/copy/folder.h"
 #include "cli/tree/disk/metadata_io.h"
 #include "cli/tree/copy/omissions.h"
@@ -282,6 +282,7 @@ static void delete_entry(struct tree_restoring *r, const struct plan_action *act
     struct tree_entry *entry = action->entry;
     struct trash_item old;
     CHECK(!entry->plan.is_protected);
+    struct twins *twins = twins_begin(r, entry);
     int error = open_if_unchanged(r, entry, &old);
     if (error == 0 && !entry->is_directory && directory_needs_trash(t, entry, &old.st) &&
         tree_trash_keep(&r->trash, &old) != CLI_DONE) {
@@ -303,6 +304,7 @@ static void delete_entry(struct tree_restoring *r, const struct plan_action *act
         fail_if(r, entry, error);
     }
 done:
+    twins_end(r, twins);
     sys_close(old.parent);
 }
 
@@ -395,7 +397,7 @@ static void stamp_copies(const struct tree_restoring *r) {
 
 static void execute(struct tree_restoring *r) {
     struct transfer *t = r->transfer;
-    hard_links_find_twins(&t->destination);
+    twins_open(r);
     tree_trash_open(&r->trash, t);
     reuse_index_init(&r->reusable, t, reuse_may_help(t), folder_delta_applies(t));
     unlock_directories(r);
@@ -415,6 +417,7 @@ static void execute(struct tree_restoring *r) {
         discard_staged(r);
     }
     tree_trash_close(&r->trash);
+    twins_close(r);
 
     relock_directories(r);
     retry_metadata(r, S_IFDIR);

@@ -105,11 +105,11 @@ struct tree_entry {
     struct tree_entry *link_target;    /* source: the first hard link to the same file */
     const struct tree_entry *staged;   /* source: itself or a directory above it, see ACTION_SWAP */
     const struct tree_entry *moved_to; /* destination: it is deleted, but the source has it under this path */
+    struct twins *twins;               /* local destination: set if another taken entry is a hard link of it */
     struct {
         bool taken;        /* by the filter */
         bool is_protected; /* destination: it or something below it must stay */
         bool is_only_copy; /* local destination: it must go to the trash; see only_copy.h */
-        bool has_twin;     /* local destination: another taken entry is a hard link of it */
         bool has_files;    /* it is a file, or one is below it */
         bool lacks_disk;   /* source: a mount point without its disk, or a directory in one */
         bool blocked;      /* source: it cannot be transferred, which an action may also find */

@@ -6,6 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "crypto/minmax.h"
 
 /* Entries with equal keys are the same file. */
 struct link_candidate {
@@ -90,13 +91,30 @@ void hard_links_record(struct tree_entries *local) {
 }
 
 static void mark_twins(struct tree_entries *entries, const struct link_candidate *group, size_t count) {
+    struct twins *twins = malloc(sizeof(*twins) + count * sizeof(struct tree_entry *));
+    CHECK(twins);
+    *twins = (struct twins){.ctime_ns = UINT64_MAX, .count = count};
     for (size_t i = 0; i < count; i++) {
-        entries->all[group[i].index]->plan.has_twin = true;
+        struct tree_entry *entry = entries->all[group[i].index];
+        entry->twins = twins;
+        twins->names[i] = entry;
+        twins->ctime_ns = MIN(twins->ctime_ns, entry->ctime_ns); /* An edit may have come during the scan. */
     }
 }
 
 void hard_links_find_twins(struct tree_entries *local) {
     for_each_group(local, local_key, mark_twins);
+}
+
+/* It goes backwards, so the first name frees what the others share. */
+void hard_links_release_twins(struct tree_entries *local) {
+    for (size_t i = local->count; i-- > 0;) {
+        struct tree_entry *entry = local->all[i];
+        if (entry->twins && entry->twins->names[0] == entry) {
+            free(entry->twins);
+        }
+        entry->twins = NULL;
+    }
 }
 
 static bool stored_key(const struct tree_entry *entry, struct digest *out) {
