@@ -658,9 +658,15 @@ class S3Keys(Case):
         name = {"name": "reused/f"}
         theirs = {**name, "version": first.ok("PUT /api/content", b"theirs", **name)["version"]}
         first.ok("DELETE /api/file", **name)
-        send_to_gateway("first", "DELETE", "reused")  # Unlike `shoal bucket rm`, it ignores old versions.
+        send_to_gateway("first", "DELETE", "reused")  # It erases the automatic old versions.
         shoal("key", "allow", "first", "reused")
         self.expect(404, first.send("PUT /api/content", name, b"x"))
+        self.expect(404, admin.send("GET /api/content", theirs))
+
+        theirs["version"] = admin.ok("PUT /api/content", b"theirs", **name)["version"]
+        admin.ok("DELETE /api/file", **name)
+        self.expect(409, second.send("POST /api/buckets", {"name": "reused"}))  # Its owner could erase the history.
+        shoal("key", "allow", "--owner", "second", "reused")
         second.ok("POST /api/buckets", name="reused")
         self.assertEqual(admin.send("GET /api/content", theirs).body, b"theirs")
         self.assertEqual(second.ok("GET /api/files", prefix="reused/", removed=1)["files"], [])

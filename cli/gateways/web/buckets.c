@@ -4,6 +4,7 @@
 #include "cli/bucket/warnings.h"
 #include "cli/gateways/s3/auth/grant_sweep.h"
 #include "cli/gateways/s3/buckets/effects.h"
+#include "cli/gateways/s3/buckets/existence.h"
 #include "cli/gateways/s3/buckets/rule_change.h"
 #include "cli/term/fs_call.h"
 #include "cli/gateways/web/parameters.h"
@@ -159,11 +160,30 @@ void web_route_buckets(struct web_request *r) {
 
 /* ---- changes ---------------------------------------------------------------------------------------------------- */
 
+static void create_record(struct web_request *r) {
+    const struct shoal_bucket_options *options = SHOAL_OPTIONS(shoal_bucket_options, .owner = web_s3_owner(r));
+    web_finish(r, shoal_bucket_create(r->shoal, bucket_name(r), options));
+}
+
+static void name_counted(struct web_request *r) {
+    const struct shoal_bucket *bucket;
+    const int rc = shoal_bucket_next(r->op, &bucket);
+    if (rc == 0 && s3_bucket_has_only_history(bucket)) {
+        web_fail(r, SHOAL_ERR_EXISTS, S3_HISTORY_REFUSAL);
+    } else if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
+        create_record(r);
+    }
+}
+
 void web_route_create_bucket(struct web_request *r) {
     const char *name = bucket_name(r);
-    if (!r->over) {
-        web_finish(r,
-                   shoal_bucket_create(r->shoal, name, SHOAL_OPTIONS(shoal_bucket_options, .owner = web_s3_owner(r))));
+    if (r->over) {
+        return;
+    }
+    if (web_s3_may_inherit(r, name)) {
+        create_record(r);
+    } else {
+        web_follow(r, shoal_bucket_list(r->shoal, name), name_counted);
     }
 }
 

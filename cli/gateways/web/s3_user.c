@@ -207,6 +207,10 @@ const char *web_s3_owner(const struct web_request *r) {
     return r->s3 ? s3_key_id(&r->s3->key) : NULL;
 }
 
+bool web_s3_may_inherit(const struct web_request *r, const char *bucket) {
+    return !r->s3 || s3_key_verdict(&r->s3->key, bucket, "", S3_RIGHT_OWNER) == S3_ALLOWED;
+}
+
 struct shoal_op *web_s3_list(struct web_request *r, const char *prefix, struct shoal_list_options *options) {
     if (r->s3 && options->old_versions) {
         options->old_versions = options->as_object = r->s3->has_versioning;

@@ -30,5 +30,7 @@ bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket);
 
 /* The owner of a bucket that the user creates, or NULL. */
 const char *web_s3_owner(const struct web_request *r);
+/* Whether the user may create this bucket even if its name has a history. */
+bool web_s3_may_inherit(const struct web_request *r, const char *bucket);
 
 #endif

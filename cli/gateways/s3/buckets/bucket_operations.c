@@ -251,7 +251,6 @@ static void create_record(struct s3_request *r) {
     s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
 }
 
-/* A bucket without a record ends with its last file, but its history remains. A new owner could erase that (I28). */
 static void name_counted(struct s3_request *r, struct shoal_op *op, int status) {
     const struct shoal_bucket *b;
     status = shoal_bucket_next(op, &b);
@@ -262,8 +261,8 @@ static void name_counted(struct s3_request *r, struct shoal_op *op, int status) 
         s3_fail_op(r, op, status);
         return;
     }
-    if (status == 0 && !s3_bucket_is_visible(b) && b->old_versions > 0 && b->history_ms > SHOAL_CHOSEN_HOUR_MS) {
-        s3_failf(r, S3_BucketAlreadyExists, "This name still has removed files; see 'shoal rm -r --now'.");
+    if (status == 0 && s3_bucket_has_only_history(b)) {
+        s3_failf(r, S3_BucketAlreadyExists, S3_HISTORY_REFUSAL);
         return;
     }
     s3_drop(r, op);
