@@ -246,11 +246,31 @@ static void cede_steady_seat(struct script *s, uint32_t out) {
     fixture_end(d);
 }
 
+/* The same after a member has left. The replica count then asks for more copies than the swarm has nodes. */
+static void cede_seat_beside_vacancy(struct script *s) {
+    const struct fixture_options options = {
+        .nodes = 5, .founders = 3, .replicas = 5, .layout = "abcda", .witnesses = NODE(4)};
+    struct sim_fixture *d = found(s, options);
+    fixture_join(d, 4, 1);
+    fixture_join(d, 5, 1);
+    fixture_run_for(d, SETTLE_MS);
+    const struct coded_file f = coded_put(d);
+    node_of(d, 3)->leaving = true;
+    script_require(s, fixture_member(d, 1, CLIENT_DRAIN, 3, true) == 0, "the drain is refused");
+    fixture_run_for(d, SWEPT_MS);
+    script_require(s, row_of(d, 1).is_kept || row_of(d, 5).is_kept, "a steady node does not stay without its seat");
+    expect_form(&f, 1, HOLDING_FULL, "a steady node has deleted its copy");
+    expect_form(&f, 5, HOLDING_FULL, "a steady node has deleted its copy");
+    expect_healthy_arcs(d);
+    fixture_end(d);
+}
+
 /* The node that goes out shares its host. */
 void scenario_absent_seat(struct script *s) {
     lose_two_seats(s);
     cede_steady_seat(s, 4);
     cede_steady_seat(s, AWAY);
+    cede_seat_beside_vacancy(s);
     lose_part_time_seat(s);
     yield_seat_to_witness(s);
 }

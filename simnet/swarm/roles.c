@@ -66,7 +66,9 @@ bool sim_roles_settled(const struct swarm *w, const struct raft_config *c, uint3
     const uint32_t voters = sim_roles_voters(w, c, MEMBER_STEADY) + part_time + witnesses;
     const uint32_t learners = count_replicas(w, c, RAFT_LEARNER, MEMBER_PART_TIME) +
                               (voters == 1 ? count_replicas(w, c, RAFT_LEARNER, MEMBER_WITNESS) : 0);
-    if (voters + learners != c->count || voters > replicas || voters < MIN(steady_members, replicas)) {
+    const bool may_cede = voters < replicas && part_time + witnesses > 0;
+    const uint32_t ceded = may_cede ? count_replicas(w, c, RAFT_LEARNER, MEMBER_STEADY) : 0;
+    if (voters + learners + ceded != c->count || voters > replicas || voters < MIN(steady_members, replicas)) {
         return false;
     }
     if (steady_members == 0) {

@@ -159,6 +159,11 @@ static bool has_ceded_seat(const struct absence_view *view, const struct arc_rol
     return row->is_kept || roll->holders.count < roll->old_holders;
 }
 
+/* Otherwise the operator has chosen a witness or a part-time node in place of a copy. */
+static bool swarm_lacks_node(const struct absence_view *view) {
+    return members_any_is_out(view->members) || view->goal.voter_count < view->replicas;
+}
+
 bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row) {
     const struct member *member = members_find(view->members, row->node);
     CHECK(!(row->flags & RAFT_VOTER));
@@ -173,7 +178,7 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
     if (member->state == MEMBER_OUT) {
         return is_needed(view, &roll, member);
     }
-    if (has_ceded_seat(view, &roll, row, member) && members_any_is_out(view->members)) {
+    if (has_ceded_seat(view, &roll, row, member) && swarm_lacks_node(view)) {
         return true;
     }
     if (has_returned(row, member)) {

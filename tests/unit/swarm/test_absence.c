@@ -130,6 +130,7 @@ TEST(a_returned_node_stays_until_the_voters_are_as_strong_as_the_placement) {
 TEST(a_node_that_has_ceded_its_seat_stays_while_a_member_is_out_and_a_copy_is_missing) {
     assert_true(decide(KEEPS_REPLICA, "axok bxuv cxpv axUv bxuk", 3, "234"));
     assert_false(decide(KEEPS_REPLICA, "axg- bxuv cxpv axUv bxuk", 3, "234"));
+    assert_true(decide(KEEPS_REPLICA, "axg- bxuv cxpv axUv bxuk", 4, "234"));
     assert_false(decide(KEEPS_REPLICA, "axok bxuv cxpv dxuv bxuk", 3, "234"));
 }
 
