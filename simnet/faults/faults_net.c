@@ -1,6 +1,7 @@
 /* Network faults: partitions, bad links, broken connections, NAT and address changes. */
 #include <inttypes.h>
 
+#include "crypto/minmax.h"
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/nat.h"
 #include "simnet/world/sim.h"
@@ -147,6 +148,7 @@ void begin_clog(struct plan_fault *f) {
             f->until_us = until > f->until_us ? until : f->until_us;
         }
     }
+    f->plan->clogged_until_us = MAX(f->plan->clogged_until_us, f->until_us);
 }
 
 /* Gives each link the settings of the newest active fault on it, or else its original settings. */

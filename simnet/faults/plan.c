@@ -341,6 +341,9 @@ void plan_pause(struct plan *p) {
 }
 
 bool plan_is_quiet(const struct plan *p) {
+    if (sim_now_us(p->swarm->sim) < p->clogged_until_us) {
+        return false;
+    }
     for (int i = 0; i < PLAN_ACTIVE_MAX; i++) {
         if (p->faults[i].active) {
             return false;

@@ -138,6 +138,7 @@ struct plan {
     uint32_t clock_boot_number; /* The fault with this number is a CLOCK_BOOT; 0 for none. */
     bool hunting;
     uint64_t pace_us, lasting_us; /* Mean interval and mean duration of faults. */
+    uint64_t clogged_until_us;    /* A clog can outlast the slot of its fault. */
     uint32_t founders;            /* Later hosts join during the faults, or at the end. */
     uint32_t places;              /* New addresses assigned so far. */
     struct sim_operator sim_operator;
