@@ -97,10 +97,10 @@ must sync --delete src "$folder"
 trashes 0 'nor is a new link to it' back
 echo 'third text' >src/d/5
 must sync src "$folder"
-cp -p www/d/5 reference
-expect 0 'an edit of both names during the run keeps their size and time' \
-    env AFTER_OPEN="echo 'BOTH NAMES' >www/d/5; touch -r reference www/d/5" "$TOOLS/tree_pass" 1 "$folder" "$work/www" ''
-holds 'it goes to the trash' grep -rq 'BOTH NAMES' "$trash"
+trashes 2 'an edit of both names during the run is kept, although it has their size and time' \
+    env ASAN_OPTIONS="$ASAN_OPTIONS:verify_asan_link_order=0" LD_PRELOAD="$TOOLS/libchanging_file.so" \
+    CHANGING_AT_SYNC=www/d/5 "$SHOAL" sync --back --delete www "$folder"
+has "$kept/d/5" bothchanged
 echo edit >www/d/1
 trashes 0 '--no-trash keeps nothing' back --no-trash
 
