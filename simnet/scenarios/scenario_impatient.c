@@ -78,7 +78,7 @@ static const struct impatient_kind writes[] = {
     {"transactions", send_transaction, SERVICE_BODY_BYTES_MAX / BODY_BYTES},
     {"cross-group transactions", send_commit, SERVICE_REQUESTS_MAX},
     {"changes of a file system", send_fs_change, SERVICE_BODY_BYTES_MAX / BODY_BYTES}};
-static const struct impatient_kind gets = {"gets", send_get, SERVICE_REQUESTS_MAX + 2 * ROUND_REQUESTS};
+static const struct impatient_kind get_requests = {"gets", send_get, SERVICE_REQUESTS_MAX + 2 * ROUND_REQUESTS};
 
 /* Returns the number of requests that were still in progress when their client left. */
 static uint32_t send_and_leave(struct sim_fixture *d, const struct impatient_kind *kind) {
@@ -124,7 +124,7 @@ void scenario_impatient(struct script *s) {
         fixture_hang(d, 1, HANG_MS);
         send_until_refused(d, &writes[i]);
         if (i == 0) {
-            send_until_refused(d, &gets);
+            send_until_refused(d, &get_requests);
         }
         fixture_run_for(d, DRAIN_MS);
         script_expect(s, fixture_put(d, 1, "photos/a", BODY_BYTES) == 0, "a put fails after the %s", writes[i].name);

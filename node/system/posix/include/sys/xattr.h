@@ -10,6 +10,7 @@ static inline int xattr_refuse(int unused, ...) {
     return -1;
 }
 
+#define getxattr(...) xattr_refuse(0, __VA_ARGS__)
 #define fgetxattr(...) xattr_refuse(0, __VA_ARGS__)
 #define lgetxattr(...) xattr_refuse(0, __VA_ARGS__)
 #define flistxattr(...) xattr_refuse(0, __VA_ARGS__)
