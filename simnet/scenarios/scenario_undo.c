@@ -462,19 +462,32 @@ void scenario_undo_idle_disks(struct script *s) {
     }
 }
 
-void scenario_undo_needed_disk(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &tight);
+/* Every arc has node 2, and `other`, which crashes unless it is a witness with a full disk. */
+static void need_one_disk(struct script *s, const struct fixture_options *options, uint32_t other) {
+    struct sim_fixture *d = sim_fixture_new(s, options);
     const struct stored_file file = leave(d, PERSON, "undo/a", SPACE_BYTES / 4);
     fixture_run_for(d, NOTICED_MS);
     d->stage.swarm.low_on_disk = true;
     sim_disk_fill(fixture_host(d, 2), DISK_BYTES / 4); /* Only its reserve is left. */
-    fixture_crash(d, 3, SIM_CRASH_POWER);
+    if (options->witnesses != 0) {
+        sim_disk_fill(fixture_host(d, other), DISK_BYTES / 4);
+    } else {
+        fixture_crash(d, other, SIM_CRASH_POWER);
+    }
     fixture_run_for(d, MINUTE_MS);
     expect_kept(d, &file, "although no put has needed its space");
     (void)store(d, PROGRAM, "undo/b", SPACE_BYTES / 8);
     expect_gone(d, &file, "although a put has needed its space");
     sim_disk_fill(fixture_host(d, 2), SIM_DISK_EMPTY);
+    sim_disk_fill(fixture_host(d, other), SIM_DISK_EMPTY);
     fixture_end(d);
+}
+
+void scenario_undo_needed_disk(struct script *s) {
+    const struct fixture_options two_hosts = {
+        .nodes = 4, .bits = 2, .disk_bytes = DISK_BYTES, .layout = "abac", .witnesses = 1u << 4};
+    need_one_disk(s, &tight, 3);
+    need_one_disk(s, &two_hosts, 4);
 }
 
 void scenario_undo_small_disk(struct script *s) {

@@ -200,8 +200,12 @@ static void add_demand(const struct groups *g, const struct member *row, struct 
 /* Whether one disk can refuse a put, because the other voters are no majority. A witness may be full too. */
 static bool needs_every_disk(const struct groups *g, const struct time_demands *demands) {
     const uint32_t *nodes = NULL;
-    const uint32_t voters = MIN(groups_placed(g, GROUPS_ROOT + 1, &nodes), demands->holders);
-    return !is_minority(demands->unusable + 1, voters);
+    const uint32_t count = groups_placed(g, GROUPS_ROOT + 1, &nodes);
+    uint32_t copies = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        copies += !groups_is_witness(g, nodes[i]);
+    }
+    return !is_minority(demands->unusable + 1, MIN(copies, demands->holders));
 }
 
 /* An expiry cannot be undone, so one disk decides only if something else confirms its report (I10). */
