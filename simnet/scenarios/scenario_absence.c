@@ -265,12 +265,32 @@ static void cede_seat_beside_vacancy(struct script *s) {
     fixture_end(d);
 }
 
+/* A fourth voter would share a host with one of the three that remain. */
+static void return_to_even_seat(struct script *s) {
+    struct sim_fixture *d = found(s, (struct fixture_options){.nodes = 5, .replicas = 5, .layout = "abcab"});
+    fixture_run_for(d, SETTLE_MS);
+    const struct coded_file f = coded_put(d);
+    fixture_go_out(d, 4);
+    fixture_go_out(d, 5);
+    fixture_run_for(d, SWEPT_MS);
+    fixture_start(d, 4);
+    fixture_run_for(d, SWEPT_MS);
+    script_expect(s, row_of(d, 4).is_kept, "a returned node weakens the quorum, or loses its replica");
+    expect_form(&f, 4, HOLDING_FULL, "a returned node has deleted its copy");
+
+    fixture_start(d, 5);
+    fixture_run_for(d, SWEPT_MS);
+    script_expect(s, row_of(d, 4).flags == RAFT_VOTER, "the vote does not return with the last member");
+    fixture_end(d);
+}
+
 /* The node that goes out shares its host. */
 void scenario_absent_seat(struct script *s) {
     lose_two_seats(s);
     cede_steady_seat(s, 4);
     cede_steady_seat(s, AWAY);
     cede_seat_beside_vacancy(s);
+    return_to_even_seat(s);
     lose_part_time_seat(s);
     yield_seat_to_witness(s);
 }

@@ -250,6 +250,31 @@ bool absence_bars_move(const struct members *members, struct arc_nodes present, 
     return strength_reaches(now, then) && !strength_reaches(then, now) && members_any_is_out(members);
 }
 
+static bool adds_one_kept(const struct raft_config *config, struct arc_nodes present, struct arc_nodes goal) {
+    unsigned staying = 0, kept = 0;
+    for (unsigned i = 0; i < goal.voter_count; i++) {
+        const struct raft_replica *row = raft_config_find_node(config, goal.voters[i]);
+        if (arc_nodes_has_voter(present, goal.voters[i])) {
+            staying++;
+        } else if (row && row->is_kept) {
+            kept++;
+        }
+    }
+    return staying == present.voter_count && kept == 1;
+}
+
+bool absence_defers_vote(const struct members *members, const struct raft_config *config, struct arc_nodes present,
+                         struct arc_nodes goal) {
+    if (goal.voter_count != present.voter_count + 1 || !adds_one_kept(config, present, goal)) {
+        return false;
+    }
+    if (!are_steady_and_up(members, goal) || !members_any_is_out(members)) {
+        return false;
+    }
+    const struct arc_strength now = strength_of(members, present), then = strength_of(members, goal);
+    return then.quorum[DOMAIN_HOST] < now.quorum[DOMAIN_HOST] || then.quorum[DOMAIN_ZONE] < now.quorum[DOMAIN_ZONE];
+}
+
 /* ---- chunks ------------------------------------------------------------------------------------------------------ */
 
 bool absence_bars_coding(const struct absence_view *view) {

@@ -23,6 +23,9 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
 bool absence_keeps_votes(const struct absence_view *view);
 /* Whether an arc keeps its present voters, because the placement is weaker while a member is out. */
 bool absence_bars_move(const struct members *members, struct arc_nodes present, struct arc_nodes goal);
+/* Whether a returned node stays a learner, because its vote alone would make the quorum depend on a host or a zone. */
+bool absence_defers_vote(const struct members *members, const struct raft_config *config, struct arc_nodes present,
+                         struct arc_nodes goal);
 /* Whether the arc must hold whole copies, because a new code would survive less than the arc did before the absence. */
 bool absence_bars_coding(const struct absence_view *view);
 /* Returns the node of the voter that is out, if chunks may be coded without it; otherwise 0. */
