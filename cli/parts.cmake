@@ -116,7 +116,7 @@ else()
        cli/recovery/rescue*.c cli/recovery/reclaim/*.c cli/coord/lock_*.c cli/coord/health_check.c cli/coord/registration.c
        cli/coord/service_record.c cli/sync/watch/follow_directory.c cli/tree/disk/piped_input.c)
   # The dashboard shows jobs, and put takes a fence.
-  list(FILTER linux_sources EXCLUDE REGEX "/(agent_admin|job_print|log_format|log_reader|lock_fence)\\.c$")
+  list(FILTER linux_sources EXCLUDE REGEX "/(agent_admin|input_pin|job_print|log_format|log_reader|lock_fence)\\.c$")
   list(REMOVE_ITEM cli_sources ${linux_sources})
   list(FILTER cli_sources EXCLUDE REGEX "/cli/cmd/(${names})\\.c$")
 endif()
