@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "node/store/disk_budget.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
@@ -22,6 +23,7 @@
 #define REPORT_S 4     /* A replica waits for a chunk before it looks for it, and reports once a second. */
 #define EVEN_FILES 400 /* so many that the arcs are about equally large */
 #define EVEN_FILE_BYTES 52000
+#define FEW_CHUNKS_BYTES ((uint64_t)2 << 20)
 #define SMALL_BYTES ((uint64_t)16 << 20)
 
 static struct sim_fixture *found(struct script *s, struct fixture_options options) {
@@ -210,6 +212,29 @@ static void lose_part_time_seat(struct script *s) {
     fixture_end(d);
 }
 
+/* The server returns nearly full. It gets its vote back in some arcs, and then gives up its seats. */
+static void return_full_beside_part_time(struct script *s) {
+    struct sim_fixture *d = found(
+        s, (struct fixture_options){
+               .nodes = 5, .layout = "abcde", .witnesses = NODE(3), .part_time = NODE(4) | NODE(5), .bits = BITS});
+    fixture_run_for(d, SETTLE_MS);
+    fixture_go_out(d, AWAY);
+    for (int i = 0; i < FILES; i++) {
+        (void)coded_put(d);
+    }
+    struct sim_host *host = fixture_host(d, AWAY);
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(host, disk_budget_reserve(sim_disk_size_bytes(host)) + FEW_CHUNKS_BYTES);
+    fixture_start(d, AWAY);
+    fixture_run_for(d, SWEPT_MS);
+    for (uint32_t group = 0; group <= 1u << BITS; group++) {
+        script_expect(s, row_in(d, group, 4).id && row_in(d, group, 5).id, "a part-time node has lost its copy");
+    }
+    coded_fill_disk(d, AWAY, false);
+    fixture_run_for(d, SWEPT_MS);
+    fixture_end(d);
+}
+
 /* A part-time node that is away loses its seat too. If it left first, its return would not help the quorum. */
 static void lose_two_seats(struct script *s) {
     struct sim_fixture *d =
@@ -292,6 +317,7 @@ void scenario_absent_seat(struct script *s) {
     cede_seat_beside_vacancy(s);
     return_to_even_seat(s);
     lose_part_time_seat(s);
+    return_full_beside_part_time(s);
     yield_seat_to_witness(s);
 }
 

@@ -164,6 +164,11 @@ static bool swarm_lacks_node(const struct absence_view *view) {
     return members_any_is_out(view->members) || view->goal.voter_count < view->replicas;
 }
 
+/* A node that returns full can set a limit that leaves the part-time nodes fewer arcs. */
+static bool is_unplaced_by_limit(const struct absence_view *view, const struct member *member) {
+    return !member->fit.is_limited && arc_nodes_has_learner(view->unlimited, member->node);
+}
+
 bool absence_keeps_replica(const struct absence_view *view, const struct raft_replica *row) {
     const struct member *member = members_find(view->members, row->node);
     CHECK(!(row->flags & RAFT_VOTER));
@@ -187,6 +192,9 @@ bool absence_keeps_replica(const struct absence_view *view, const struct raft_re
     /* A witness or a part-time node can lose its seat because another node is out. The part-time node's copy must
      * outlast that node's replica, which a voter on the same host may have replaced. */
     if (member->role == MEMBER_PART_TIME && members_any_is_out(view->members)) {
+        return is_needed(view, &roll, member);
+    }
+    if (member->role == MEMBER_PART_TIME && is_unplaced_by_limit(view, member)) {
         return is_needed(view, &roll, member);
     }
     return member->role != MEMBER_STEADY && roll.absent.count > 0 && is_needed(view, &roll, member);
