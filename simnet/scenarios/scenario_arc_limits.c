@@ -13,6 +13,7 @@
 #define BITS 4
 #define ARCS (1u << BITS)
 #define SMALL_BYTES ((uint64_t)32 << 20)
+#define LARGE_BYTES ((uint64_t)1600 << 20)
 #define WITNESS_FREE_BYTES ((uint64_t)4 << 20)
 #define FILE_BYTES 400000
 #define FILES 75 /* more than a small disk holds */
@@ -103,6 +104,22 @@ void scenario_limit_early(struct script *s) {
     script_expect(s, fill(d, FILES * 2 / 3, 0) == 0, "a put fails that the founder has the space for");
     script_expect(s, fixture_count_votes(d, 2) == votes, "an arc has lost its second copy");
     enlarge_and_end(d);
+}
+
+/* The file of a journal grows with the capacity, and takes much of the little space that other programs leave. */
+void scenario_limit_journal(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .founders = 1, .bits = BITS});
+    d->stage.swarm.low_on_disk = true;
+    script_require(s, fill(d, FILES / 3, 0) == 0, "the founder has data");
+    const uint64_t kept_bytes = disk_budget_reserve(LARGE_BYTES) + disk_budget_segment(LARGE_BYTES);
+    sim_disk_resize(fixture_host(d, 2), LARGE_BYTES);
+    sim_disk_fill(fixture_host(d, 2), kept_bytes + (uint64_t)FILES / 3 * FILE_BYTES);
+    join_with(d, 2, LARGE_BYTES);
+    script_expect(s, fill(d, FILES / 10, 0) == 0, "a put fails that the founder has the space for");
+    sim_disk_fill(fixture_host(d, 2), SIM_DISK_EMPTY);
+    fixture_run_for(d, 3 * SETTLE_MS);
+    fixture_end(d);
 }
 
 static void restart_short_of_space(struct sim_fixture *d, uint64_t free_bytes, uint64_t pause_ms) {
