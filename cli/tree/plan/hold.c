@@ -316,6 +316,9 @@ static bool has_deleted_all(const struct plan_input *in) {
         if (entry->run.has_failed && !entry->plan.is_protected) {
             return false;
         }
+        if (entry->hints.is_doubted) {
+            return false;
+        }
     }
     return in->options->delete_extra;
 }

@@ -131,6 +131,19 @@ TEST(a_source_that_was_missing_is_held_if_it_returns_smaller) {
     end(&c);
 }
 
+TEST(deletions_that_a_mistake_in_the_rules_has_delayed_are_no_loss) {
+    struct sync_case c = {0};
+    (void)run_once(&c, "abcdef", "abcdef");
+    prepare(&c, "uvwxyz", "abcdef");
+    for (size_t i = 1; i < c.target.count; i++) {
+        c.target.all[i]->hints.is_doubted = true;
+    }
+    assert_string_equal(decide(&c), "");
+    hold_record(&c.input);
+    assert_string_equal(run(&c, "uvwxyz", "abcdefuvwxyz"), "abcdef");
+    end(&c);
+}
+
 TEST(an_accepted_loss_needs_no_second_confirmation) {
     struct sync_case c = {0};
     (void)run_once(&c, "abcdef", "abcdef");
