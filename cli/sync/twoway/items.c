@@ -106,6 +106,12 @@ static bool is_unreadable_as_other_kind(const struct tree_entries *local, struct
     return other && (other->state == ENTRY_UNREADABLE || other->state == ENTRY_VANISHED);
 }
 
+/* The scan has seen an unchanged file, which has no item, and then a directory that has replaced it. */
+static bool replaces_omitted_file(const struct tree_entries *stored, struct row_path path) {
+    const struct tree_entry *file = path.is_directory ? entries_find(stored, path.path, false) : NULL;
+    return file && file->hints.is_unchanged;
+}
+
 /* ---- pairing ----------------------------------------------------------------------------------------------------- */
 
 static bool is_below(const struct merge_item *item, const struct merge_item *directory) {
@@ -248,6 +254,8 @@ void merge_begin(struct merge *m, struct tree_entries *listings[SIDES], struct t
     for (struct merge_item *item = m->items + 1; item < m->items + m->count; item++) {
         if (!item->entry[SIDE_LOCAL] && is_unreadable_as_other_kind(listings[SIDE_LOCAL], item_path(item))) {
             close_item(item, ITEM_LEFT_OUT, NULL);
+        } else if (replaces_omitted_file(listings[SIDE_STORED], item_path(item))) {
+            close_item(item, ITEM_STALE, NULL);
         } else {
             judge_item(m, item, filter);
         }

@@ -238,10 +238,16 @@ static void make_room(struct two_way_pass *pass, struct local_space space, uint6
 void space_prepare(struct two_way_pass *pass) {
     const struct two_way *sync = pass->sync;
     space_keep_spare(pass);
-    if (size_of_holder(sync, RESERVE) < 0) {
+    const off_t held_bytes = size_of_holder(sync, RESERVE);
+    if (held_bytes < 0) {
         fill_reserve(sync);
     }
-    make_room(pass, read_space(sync), 0);
+    const struct local_space space = read_space(sync);
+    make_room(pass, space, 0);
+    const bool has_disk_grown = held_bytes > 0 && (uint64_t)held_bytes < reserve_of(space, QUOTA_RESERVE_MAX);
+    if (has_disk_grown) {
+        fill_reserve(sync);
+    }
 }
 
 void space_plan(struct two_way_pass *pass) {

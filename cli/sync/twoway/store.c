@@ -39,6 +39,7 @@ static int open_as_listed(struct tree_file *file) {
     const int exit_code = tree_file_open(file);
     file->entry->run.is_stale = !is_still_as_listed(pass, item, file->upload.fd);
     file->upload.expects_race = true;
+    file->upload.digest = &item->entry[SIDE_LOCAL]->digest;
     if (item->mode != MODE_UNKNOWN) {
         file->attributes.mode = (file->attributes.mode & ~(uint32_t)ALLPERMS) | item->mode;
     }

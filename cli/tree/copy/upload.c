@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/term/format.h"
+#include "cli/tree/disk/digest_file.h"
 #include "cli/tree/disk/metadata_io.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -141,6 +142,18 @@ static bool reads_the_same(struct upload *u, const struct upload_reader *first) 
     return again.total == first->total && again.checksum == first->checksum;
 }
 
+/* A longer content that was saved before the first read looks like an append. Only an earlier digest can tell. */
+static bool has_known_start(const struct upload *u) {
+    struct digest digest;
+    if (!u->digest) {
+        return true;
+    }
+    if (lseek(u->fd, u->start, SEEK_SET) != u->start || digest_file(u->fd, u->expected_size, &digest) != 0) {
+        return false;
+    }
+    return digest_equal(&digest, u->digest);
+}
+
 static bool was_renamed(const struct upload *u) {
     struct stat st;
     return u->in_tree && lstat(u->path, &st) != 0 && errno == ENOENT;
@@ -160,7 +173,7 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
     }
 
     const bool has_grown = st.st_size > was->st_size && reader->total == u->expected_size;
-    if (has_grown && reads_the_same(u, reader)) {
+    if (has_grown && reads_the_same(u, reader) && has_known_start(u)) {
         progress_clear(u->progress);
         cli_warning("%s grew while it was read; storing it as it was when opened", u->path);
         return NULL;

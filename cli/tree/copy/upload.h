@@ -9,6 +9,7 @@
 #include "cli/term/progress.h"
 #include "cli/tree/plan/metadata.h"
 #include "cli/tree/copy/worker_pool.h"
+#include "crypto/digest.h"
 
 /* Takes the next bytes of a file, or NULL for a hole. Any result but 0 ends the reading, which then returns it. */
 typedef int tree_sink(void *ctx, const uint8_t *bytes, size_t size);
@@ -29,6 +30,7 @@ struct upload {
     struct file_metadata *metadata; /* all zeros if the input is not a file */
     bool may_omit_xattrs;           /* those that do not fit are no error */
     bool expects_race;              /* a failed condition prints nothing */
+    const struct digest *digest;    /* that the file had before it was opened, or NULL */
     int xattr_error;                /* from metadata_read */
     const char *name;
     uint64_t expected_size;              /* or UINT64_MAX */

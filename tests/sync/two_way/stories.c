@@ -183,6 +183,44 @@ static void edit_precedes_a_killed_put(void) {
     world_settle();
 }
 
+static bool save_more_at_fault(void) {
+    if (++story.calls == story.fault_at) {
+        model_now_ns += NS_PER_SECOND;
+        save_as(MACHINE, "a", oracle_new_content(), 2 * SIZE);
+    }
+    return true;
+}
+
+static void longer_save_meets_a_put(void) {
+    begin("a longer content is saved in place during a put", 1, MACHINE, false);
+    share_files(MACHINE);
+    save(MACHINE, "a");
+    (void)world_run_story((struct run_plot){.before_call = save_more_at_fault});
+    world_list(FOLDER, &story.before);
+    for (size_t i = 0; i < story.before.count; i++) {
+        const struct model_file *file = &story.before.files[i];
+        expect(strcmp(file->path, "a") != 0 || file->content != 0, "a part of the new content is stored");
+    }
+    world_settle();
+}
+
+static bool nest_at_fault(void) {
+    if (++story.calls == story.fault_at) {
+        user_of(MACHINE)->rename("a", "a/c");
+        oracle_user_changed(MACHINE, &story.before);
+    }
+    return true;
+}
+
+static void directory_replaces_a_scanned_file(void) {
+    begin("an unchanged file moves into a directory of its name during a run", 1, MACHINE, false);
+    share_files(MACHINE);
+    run_later();
+    (void)world_run_story((struct run_plot){.before_call = nest_at_fault});
+    expect(!has_file(FOLDER, "a") || !has_file(FOLDER, "a/c"), "a file and a directory of the folder share a name");
+    world_settle();
+}
+
 static void edit_follows_a_download(void) {
     begin("an edit on exFAT follows a download within one tick", 1, NO_WRITER, true);
     share_files(MACHINE);
@@ -740,6 +778,21 @@ void stories_overfill(void (*limit_disk)(void)) {
     world_settle();
 }
 
+static void reserve_follows_a_larger_disk(void) {
+    begin("a small disk is enlarged, and then meets a quota", 1, FOLDER, false);
+    disk_restrict(LIMIT_SIZE, 8 * PHOTO_SIZE);
+    share_files(FOLDER);
+    disk_restrict(LIMIT_NONE, 0);
+    run_later();
+    disk_restrict(LIMIT_QUOTA, 0);
+    save_photos(PHOTOS);
+    run_later();
+    save(FOLDER, "zettel");
+    run_later();
+    expect(has_file(MACHINE, "zettel"), "photos that do not fit keep a small file from arriving");
+    world_settle();
+}
+
 static void at_each_call(void (*run)(void)) {
     story.fault_at = 0;
     do {
@@ -758,6 +811,8 @@ void stories_run(void) {
     at_each_call(rollback_undoes_a_put);
     at_each_call(rollback_undoes_a_listed_file);
     at_each_call(edit_precedes_a_killed_put);
+    at_each_call(longer_save_meets_a_put);
+    at_each_call(directory_replaces_a_scanned_file);
     at_each_call(power_fails_in_some_ways);
     edit_hides_before_a_download();
     edit_follows_a_download();
@@ -803,5 +858,6 @@ void stories_run(void) {
     spare_meets_the_reserve(LIMIT_SIZE);
     spare_meets_the_reserve(LIMIT_QUOTA);
     small_files_fill_the_disk();
+    reserve_follows_a_larger_disk();
     downloads_run_stories();
 }
