@@ -15,6 +15,8 @@ Each table is printed after its last round, so an interrupted run can be complet
 `--cases hardware` runs on modelled hard disks and links, and needs only MinIO and rsync.
 `--cases restarts` needs only etcd and MinIO. Its first run writes 11 GB to --data-sets, with the oldest of the given
 programs. Each turn gets a copy in memory, and later runs reuse them.
+`--cases folders,far-folders` also needs the targets bench_library and libshoal, curl, conda-forge's minio-client in PATH,
+and a Python with fsspec and s3fs.
 `--cases photos` also needs rclone and aws, and 5 GiB of memory for a filled disk.
 The exit status is 1 if a turn fails, or if a main figure is a quarter worse than that of --baseline in the same run.
 """
@@ -31,13 +33,14 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Collection, Iterator
+from functools import partial
 from pathlib import Path
 
 import manual
 import meter
 import report
 import restarts
-from cases import CASES, GROUPS
+from cases import CASES, FOLDERS, GROUPS
 from systems import ALIAS, SYSTEMS, Failure, Setup
 from workload import Plan
 
@@ -51,6 +54,10 @@ def absolute(text: str) -> Path:
     return Path(text).resolve()
 
 
+def words_of(text: str) -> tuple[str, ...]:
+    return tuple(text.lower().replace(",", " ").split())
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         "versus", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -58,6 +65,7 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--cases", default=",".join(CASES), help=f"run only some of: {', '.join([*CASES, *GROUPS])}")
     add("--systems", default=DEFAULT_SYSTEMS, help=f"choose from {', '.join(SYSTEMS)} (default %(default)s)")
+    add("--interfaces", type=words_of, default=(), help="in the cases of folders, use only these, such as fsspec,s3")
     add("--rounds", type=int, default=5, help="take the median of this many turns (default 5)")
     add("--scale", type=float, default=1, help="multiply the amounts of data, such as the large file's 1 GiB")
     add("--seconds", type=int, default=3, help="run each stream of requests for this long (default 3)")
@@ -72,7 +80,7 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
 
     def choose(text: str, known: Collection[str]) -> list[str]:
-        names = [name for word in text.lower().replace(",", " ").split() for name in GROUPS.get(word, [word])]
+        names = [name for word in words_of(text) for name in GROUPS.get(word, [word])]
         for name in names:
             if name not in known:
                 parser.error(f"'{name}' is not one of {', '.join(known)}")
@@ -143,7 +151,7 @@ def find_image(options: argparse.Namespace, name: str, setup: Setup, plan: Plan)
 
 def run_turn(options: argparse.Namespace, name: str, cases: list[str], samples: report.Samples) -> bool:
     """Returns false after a failure, which costs only the rest of this turn."""
-    setup, plan = CASES[cases[0]].setup, Plan(options.scale, options.seconds, options.rounds)
+    setup, plan = CASES[cases[0]].setup, Plan(options.scale, options.seconds, options.rounds, options.interfaces)
     with tempfile.TemporaryDirectory(prefix="shoal-bench.", dir=options.dir) as folder:
         subprocess.run(["sync", "-f", folder], check=True)  # the removal of the previous turn's files
         system = SYSTEMS[name].kind(find_program(options, name), options.build, Path(folder), setup)
@@ -201,7 +209,9 @@ def main() -> None:
             failures += 1
         for case in samples:
             if last_turns[case] == index:
-                print(report.case_table(samples, case, shows_spread=options.spread), flush=True)
+                is_matrix = case in FOLDERS and not options.spread
+                table = report.matrices if is_matrix else partial(report.case_table, shows_spread=options.spread)
+                print(table(samples, case), flush=True)
 
     print(report.target_table(samples), end="")
     if failures:

@@ -11,6 +11,7 @@ from typing import Any
 
 import disks
 import exposure
+import interfaces
 import links
 import meter
 import mounts
@@ -298,6 +299,23 @@ def exposure_cases() -> dict[str, Case]:
     return cases
 
 
+def folder_cases() -> dict[str, Case]:
+    def run(sizes: Callable[[Plan], list[int]], system: System, plan: Plan) -> Rows:
+        return interfaces.measure(system, plan, sizes(plan))
+
+    cases = {}
+    distant = links.TWENTY_MS, *(links.GIGABIT,) * 3
+    for prefix, place, hosts in ("", "", ()), ("far-", ", 20 ms away", distant):
+        for name, title, sizes in (
+            ("small", "Files of 4 KiB", interfaces.small_files),
+            ("photos", "Photos", interfaces.photos),
+            ("large", "One large file", interfaces.large_file),
+        ):
+            key, systems = f"{prefix}folder-{name}", ("shoal", "coded", "encrypted", "minio")
+            cases[key] = Case(title + place, functools.partial(run, sizes), systems, Setup(key, links=hosts))
+    return cases
+
+
 COPIES = ("shoal", "old", "older")
 SHOALS = (*COPIES, "coded", "old-coded", "zstd")
 STORES = (*SHOALS, "minio", "garage", "seaweedfs")
@@ -310,6 +328,7 @@ READERS = dataclasses.replace(DISKS, name="readers")
 REBUILD = Setup("rebuild", nodes=4, arcs=64, has_hard_disks=True, file_limit_mib=16)
 SMALL_REBUILD = dataclasses.replace(REBUILD, name="small rebuild")
 EXPOSURE = exposure_cases()
+FOLDERS = folder_cases()
 SITES = Setup("sites", links=(links.SITE,) * 3)
 REMOTE = Setup("remote", links=(links.REMOTE, *(links.GIGABIT,) * 3))
 FAR_NODE = Setup("far", nodes=1, links=(links.REMOTE, links.GIGABIT))
@@ -336,6 +355,7 @@ CASES = {
     "large": Case("S3, four streams", large, STORES, LARGE),
     "single": Case("S3, one stream", functools.partial(stream, streams=1), STORES, LARGE),
     "native": Case("`shoal put` and `get`", native, (*SHOALS, "encrypted", "old-encrypted"), LARGE),
+    **FOLDERS,
     "clients": Case("One node, rclone and aws", photos.common_clients, WITH_MINIO, Setup("clients", nodes=1)),
     "slow-readers": Case("40 S3 readers at 100 Mbit/s in all", photos.slow_readers, COPIES, Setup("slow", nodes=1)),
     "peer-ranges": Case("Ranges of 4 KiB, five nodes", photos.peer_ranges, COPIES, Setup("five", nodes=5, arcs=64)),
@@ -377,6 +397,8 @@ REBUILDS = "rebuild-small", "rebuild"
 GROUPS = {
     "hardware": ("disk", "disks", *REBUILDS, "sites", "remote", "room", "offsite", "uplink3", "uplink6"),
     "photos": ("clients", "slow-readers", "peer-ranges", "disk-photos", "disk-filled", "far-photos", "narrow-photos"),
+    "folders": tuple(case for case in FOLDERS if not case.startswith("far-")),
+    "far-folders": tuple(case for case in FOLDERS if case.startswith("far-")),
     "exposure": tuple(EXPOSURE),
     "restarts": tuple(RESTARTS),
 }

@@ -20,6 +20,7 @@ SITES_TRIP_MS = 60  # far longer than the start of a command and a sync
 GIGABIT, NARROW = Link(1000), Link(100)
 SITE = gigabit_with_trip(SITES_TRIP_MS)
 REMOTE, OFF_SITE = Link(1000, 15_000), Link(20, 15_000)
+TWENTY_MS = Link(1000, 10_000)
 SMALL_PUTS = 7
 HAND_OVER_MAX_S = 30
 

@@ -5,6 +5,7 @@ import operator
 import statistics
 
 from cases import CASES
+from interfaces import PEERS, STEPS
 from systems import SYSTEMS
 
 Samples = dict[str, dict[str, dict[str, list[float]]]]  # by case, row and system
@@ -203,6 +204,29 @@ def case_table(samples: Samples, case: str, omitted: tuple[str, ...] = (), shows
     rows = [[row, *(cell(samples[case][row].get(name, []), shows_spread) for name in systems)] for row in titles]
     head = [CASES[case].title, *(SYSTEMS[name].title for name in systems)]
     return markdown(head, [row for row in rows if any(row[1:])])
+
+
+def matrices(samples: Samples, case: str) -> str:
+    """A cell has the seconds, their ratio to the fastest interface, and that to MinIO's matching client."""
+
+    def seconds(interface: str, step: str, system: str) -> float | None:
+        return median(samples, case, f"{interface}: {step}, s", system)
+
+    def ratios(interface: str, step: str, system: str) -> str:
+        own = seconds(interface, step, system)
+        if own is None:
+            return ""
+        fastest = min(filter(None, (seconds(other, step, system) for other in interfaces)))
+        peer = seconds(PEERS.get(interface, ""), step, "minio") if system != "minio" else None
+        return f"{number(own)} ({own / fastest:.1f}" + (f"; {own / peer:.2f})" if peer else ")")
+
+    interfaces = list(dict.fromkeys(row.partition(":")[0] for row in samples[case]))
+    tables = []
+    for system in CASES[case].systems:
+        rows = [[interface, *(ratios(interface, step, system) for step in STEPS)] for interface in interfaces]
+        if rows := [row for row in rows if any(row[1:])]:
+            tables.append(markdown([f"{CASES[case].title}, {SYSTEMS[system].title}", *STEPS], rows))
+    return "\n".join(tables)
 
 
 def result(samples: Samples, target: Target) -> float | None:

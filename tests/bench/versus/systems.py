@@ -416,6 +416,12 @@ class Minio(System):
             url = f"{host}/minio/health/cluster?maintenance=true"
             await_start("all drives", functools.partial(self.probe, opener, url))
 
+    def create_bucket(self, name: str) -> None:
+        """bench_s3 needs a server on its own host."""
+        words = *self.hosts[1].enter, self.build / "bench_s3", S3_PORT
+        await_start("a bucket", lambda: self.run(*words, "create", name))
+        await_start("a first put", lambda: self.run(*words, "put", name, 1, 1, 1, 4096))
+
     def resume(self) -> None:
         self.start()
         await_start("a first put", lambda: self.put_small("scattered") is None, poll_s=0.02)

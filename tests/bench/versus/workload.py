@@ -19,6 +19,7 @@ class Plan:
     scale: float
     seconds: int
     rounds: int
+    interfaces: tuple[str, ...] = ()  # of the cases that compare them; all by default
 
     def scaled(self, amount: int, least: int = 1) -> int:
         return max(round(amount * self.scale), least)
