@@ -12,22 +12,39 @@ static unsigned domain_of(const struct swarm *w, uint32_t host, enum domain_kind
     return kind == DOMAIN_HOST && w->machines > 0 ? host % w->machines : host;
 }
 
+static bool is_placed_learner(const struct swarm_node *n, uint32_t group) {
+    return arc_nodes_has_learner(groups_goal(node_groups(n->node), group), n->number);
+}
+
+/* A copy beyond the replica count that only some arcs have gives way to a step that makes the weakest arc stronger. */
+static bool is_stray_extra(struct swarm *w, const struct swarm_node *n, uint32_t group) {
+    const struct raft_config *config = checker_config(w->raft_checker, group);
+    unsigned copies = 0;
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        const uint32_t host = copies_host(w, row->node);
+        copies += (row->flags & RAFT_VOTER) && host != 0 && !copies_is_witness(w, host);
+    }
+    if (copies < members_replicas(node_members(n->node), w->replicas).count) {
+        return false;
+    }
+    for (uint32_t other = 1; other <= 1u << w->bits; other++) {
+        if (!is_placed_learner(n, other)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A witness, an arriving replica and one that the placement has replaced keep a chunk only for a while. */
 static bool is_lasting(struct swarm *w, uint32_t host, uint32_t group, const struct raft_replica *row) {
     const struct swarm_node *n = swarm_node(w, host);
-    const uint32_t *learners = NULL;
     if (!n->ready || copies_is_witness(w, host)) {
         return false;
     }
     if (row->flags & RAFT_VOTER) {
         return groups_places(node_groups(n->node), group, row->node);
     }
-    for (unsigned i = groups_placed_learners(node_groups(n->node), group, &learners); i-- > 0;) {
-        if (learners[i] == row->node) {
-            return true;
-        }
-    }
-    return false;
+    return is_placed_learner(n, group) && !is_stray_extra(w, n, group);
 }
 
 enum counted_replicas { ALL_REPLICAS, LASTING_REPLICAS };
