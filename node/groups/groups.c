@@ -294,7 +294,6 @@ void groups_summary(const struct groups *g, uint32_t group, struct groups_summar
                                        .replica = r->id,
                                        .steps = r->steps,
                                        .led_term = r->led_term,
-                                       .added = replica_is_leader(r) ? r->move.added : 0,
                                        .is_passive = r->activity == REPLICA_PASSIVE};
     }
 }

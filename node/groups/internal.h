@@ -165,7 +165,6 @@ struct move {
     bool querying : 1;
     bool complete : 1; /* `deciding` has all its chunks. */
     uint8_t requested_row;
-    uint16_t added;    /* Node of the last lasting learner that this leader has added. */
     uint8_t reachable; /* Reachable voters when the next step became ready; 0 if no step is ready. */
     uint8_t removed_count;
     uint16_t prepared; /* One bit for each row of the configuration: the replica is ready for the next change. */

@@ -214,24 +214,48 @@ static void limit_committed(void *is_done, int status, const struct raft_config 
     *(bool *)is_done = status == 0 && result->status == 0;
 }
 
+/* The node has space, so it lifts this limit after some seconds. */
+static void impose_limit(struct sim_fixture *d, uint32_t host, uint32_t arcs) {
+    if (d->script->failed) {
+        return;
+    }
+    bool *is_committed = fixture_alloc(d, sizeof(*is_committed));
+    const struct node *node = swarm_node(&d->stage.swarm, host)->node;
+    struct command command = {.kind = COMMAND_MEMBER_SET, .u.member = *members_find(node_members(node), host)};
+    command.u.member.changed = 0;
+    command.u.member.fit.is_limited = true;
+    command.u.member.fit.arcs_max = arcs;
+    groups_command(node_groups(node), GROUPS_ROOT, &command, SETTLE_MS, limit_committed, is_committed);
+    fixture_run_for(d, RARE_LOOKS_MS);
+    script_require(d->script, *is_committed, "the limit is in the table");
+}
+
 /* Release 0.7.0 sets such a limit, also beside upgraded leaders. */
 void scenario_limit_void(struct script *s) {
     struct sim_fixture *d = found(s, 2);
-    bool *is_committed = fixture_alloc(d, sizeof(*is_committed));
     join_with(d, 2, SMALL_BYTES);
     script_require(s, fixture_count_votes(d, 2) == ARCS, "the second node has all arcs");
-    if (!s->failed) {
-        const struct node *node = swarm_node(&d->stage.swarm, 2)->node;
-        struct command command = {.kind = COMMAND_MEMBER_SET, .u.member = *members_find(node_members(node), 2)};
-        command.u.member.changed = 0;
-        command.u.member.fit.is_limited = true;
-        command.u.member.fit.arcs_max = ARCS / 2;
-        groups_command(node_groups(node), GROUPS_ROOT, &command, SETTLE_MS, limit_committed, is_committed);
-        fixture_run_for(d, RARE_LOOKS_MS);
-        script_require(s, *is_committed, "the limit is in the table");
-        script_expect(s, fixture_count_votes(d, 2) == ARCS, "an arc has lost its second copy");
-    }
+    impose_limit(d, 2, ARCS / 2);
+    script_expect(s, fixture_count_votes(d, 2) == ARCS, "an arc has lost its second copy");
     enlarge_and_end(d);
+}
+
+/* Without node 1, the part-time node would be a learner in every arc. Node 2 has no space for them. */
+void scenario_limit_extra_copy(struct script *s) {
+    const struct fixture_options options = {.nodes = 3, .bits = BITS, .replicas = 1, .part_time = 1u << 3};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    script_require(s, fill(d, FILES / 2, 0) == 0, "the swarm has data");
+    coded_fill_disk(d, 2, true);
+    impose_limit(d, 1, 0);
+    script_require(s, fixture_count_votes(d, 1) > 0, "some arcs wait for node 2");
+    for (uint32_t group = 1; group <= ARCS; group++) {
+        const struct raft_config *config = checker_config(d->stage.swarm.raft_checker, group);
+        script_expect(s, !raft_config_find_node(config, 1) || !raft_config_find_node(config, 3),
+                      "an extra copy precedes the move that causes it");
+    }
+    coded_fill_disk(d, 2, false);
+    fixture_run_for(d, 3 * SETTLE_MS);
+    fixture_end(d);
 }
 
 /* Nodes 2 and 3 share a host. Node 2 has been too full for the file, and the weights prefer node 4 to node 3. */

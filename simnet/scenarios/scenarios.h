@@ -602,6 +602,7 @@
     X(limit_witness, "limit-witness", "I25, a full second node keeps its copies beside a small witness")               \
     X(limit_learner, "limit-learner", "I25, a full part-time node keeps its copies")                                   \
     X(limit_journal, "limit-journal", "a newcomer has the space for the data, but not for its journal too")            \
+    X(limit_extra_copy, "limit-extra-copy", "a part-time node gets no extra copy while its arc waits to move")         \
     X(limit_unused, "limit-unused", "a full node reports its space, although the node with space has no arc")          \
     X(limit_weight, "limit-weight", "I25, other programs fill the only disk of a zone")                                \
     X(limit_void, "limit-void", "I25, an older release sets a limit that would cost copies")                           \

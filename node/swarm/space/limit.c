@@ -9,20 +9,12 @@
 
 /* ---- comparing placements ---------------------------------------------------------------------------------------- */
 
-/* A move away from this node can also give a part-time node a copy beyond the replica count. If that copy had to be
- * kept before it exists, this node could not take back an arc that its receiver has no space for. */
 static struct arc_nodes nodes_to_keep(const struct roster *r, uint32_t arc) {
-    const struct arc_nodes placed = placement_nodes(r->placement, arc);
-    const struct arc_nodes voters = {.voters = placed.voters, .voter_count = placed.voter_count};
-    if (placed.learner_count == 0 || arc_nodes_has_voter(placed, r->swarm.self)) {
-        return placed;
+    struct arc_nodes placed = placement_nodes(r->placement, arc);
+    if (groups_defers_learners(r->params.groups, arc + 1, placed)) {
+        placed.learner_count = 0;
     }
-    for (unsigned i = 0; i < placed.learner_count; i++) {
-        if (!survey_lacks_copy(r, arc, placed.learners[i])) {
-            return placed;
-        }
-    }
-    return strength_of(r->members, voters).copies[DOMAIN_NODE] < table_replicas(r).count ? placed : voters;
+    return placed;
 }
 
 /* Only an arc that has yet to arrive here may stay below its placement. A lost or draining voter counts as present,

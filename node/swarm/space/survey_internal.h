@@ -24,9 +24,6 @@ uint64_t survey_data_bytes(const struct member *row, uint64_t used_bytes); /* wi
 bool survey_is_arriving(const struct roster *r, uint32_t arc, struct arc_nodes placed);
 /* Whether this node has a replica of the arc, but has lost its vote while it was out. */
 bool survey_is_kept(const struct roster *r, uint32_t arc);
-/* Whether this node has added `node` as a learner in its present term as leader, and that has acknowledged nothing.
- * For an older learner, a match index of 0 proves nothing, because every term begins with it. */
-bool survey_lacks_copy(const struct roster *r, uint32_t arc, uint32_t node);
 
 struct surveyed_node {
     struct node_space disk;
