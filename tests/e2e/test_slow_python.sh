@@ -35,7 +35,7 @@ install_into() { # ENVIRONMENT ARGUMENT...
     [ -f "$(echo "$environment"/lib/*/site-packages/shoal/py.typed)" ] || fail "$environment has no py.typed"
 }
 install_into git built/shoal-*.whl
-install_into wheel repaired/shoal-*-py3-none-manylinux*.whl fsspec==2026.9.0 pyarrow==27.0.0 pytest \
+install_into wheel repaired/shoal-*-py3-none-manylinux*.whl fsspec==2027.1.0 pyarrow==27.0.0 pytest \
     boto3 pandas==3.1.2 polars==2.2.0 fastexcel==0.22.0 xlsxwriter==3.3.7 zarr==3.1.6 duckdb==2.0.1 dask==2027.1.0
 install_into system --config-settings wheel.cmake=false ./clone/cli/python
 rm -rf clone built repaired

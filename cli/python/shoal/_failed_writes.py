@@ -19,11 +19,24 @@ def _package(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__")).partition(".")[0]
 
 
+def _is_own_exit_stack(frame: FrameType) -> bool:
+    """Whether a library has called this frame of contextlib. A program's callback is the program's own call."""
+    caller = frame.f_back
+    while caller and _package(caller) == "contextlib":
+        caller = caller.f_back
+    return caller is not None and _package(caller) in _PACKAGES
+
+
 def _stack() -> Iterator[FrameType]:
-    frame: FrameType | None = sys._getframe()
-    while frame:
-        yield frame
-        frame = frame.f_back
+    """Omits the frames of contextlib that only close a library's files, or end a `with` block."""
+    callee = sys._getframe()
+    while frame := callee.f_back:
+        is_relay = _package(frame) == "contextlib" and (
+            callee.f_code.co_name == "__exit__" or _is_own_exit_stack(frame)
+        )
+        if not is_relay:
+            yield frame
+        callee = frame
 
 
 def is_called_by(method: str) -> bool:
