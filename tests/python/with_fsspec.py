@@ -63,6 +63,43 @@ class TestShoal(Fixtures):
             assert not fs.exists(fs_path)
         assert fs.cat(f"{fs_path}/*") == {f"{fs_path}/a": b"", f"{fs_path}/b": b"2"}
 
+    def test_many_files_report_their_progress(self, fs, fs_path, tmp_path):
+        class Recorder(fsspec.Callback):
+            def branched(self, path_1, path_2, **_):
+                return children.setdefault(os.path.basename(path_2), fsspec.Callback())
+
+        files = {f"{fs_path}/in/{n % 5}/file{n}": os.urandom(n) for n in range(300)}
+        fs.pipe(files)
+        for copy, operands in (
+            (fs.get, (f"{fs_path}/in", str(tmp_path / "out"))),
+            (fs.put, (str(tmp_path / "out"), f"{fs_path}/again")),
+        ):
+            children, callback = {}, Recorder()
+            copy(*operands, recursive=True, callback=callback)
+            assert callback.size == callback.value == len(files) + 6
+            assert all(children[f"file{n}"].size == children[f"file{n}"].value == n for n in range(300))
+        fs.copy(f"{fs_path}/again", f"{fs_path}/copy", recursive=True)
+        fs.rm([f"{fs_path}/in", f"{fs_path}/again"], recursive=True)
+        fs.mv(f"{fs_path}/copy", f"{fs_path}/in", recursive=True)
+        assert fs.ls(fs_path, detail=False) == [f"{fs_path}/in"]
+        assert fs.cat(list(files)) == files
+
+    def test_the_last_source_of_a_target_wins(self, fs, fs_path, tmp_path):
+        large, small, target = tmp_path / "large", tmp_path / "small", f"{fs_path}/target"
+        large.write_bytes(os.urandom(2 * MIB))
+        small.write_bytes(b"last")
+        fs.put([str(large), str(small), str(large)], [target, target, f"{fs_path}/large"])
+        fs.get([f"{fs_path}/large", target], [str(large)] * 2)
+        assert fs.cat(target) == large.read_bytes() == b"last"
+
+    def test_cat_of_many_files_reports_each_error(self, fs, fs_path):
+        present, missing = f"{fs_path}/present", f"{fs_path}/missing"
+        fs.pipe(present, b"content")
+        assert fs.cat([present, missing], on_error="omit", start=1, end=-1) == {present: b"onten"}
+        assert isinstance(fs.cat([present, missing], on_error="return")[missing], FileNotFoundError)
+        with pytest.raises(FileNotFoundError):
+            fs.cat([present, missing])
+
     def test_a_nested_transaction_joins_the_outer_one(self, fs, fs_path):
         with pytest.raises(KeyError), fs.transaction:
             with fs.transaction:
@@ -131,6 +168,9 @@ class TestShoal(Fixtures):
         url = f"{layer}::shoal://{fs_path}"
         with pytest.raises(KeyError), fsspec.open(url, "wb") as file:
             file.write(b"partial")
+            raise KeyError
+        with pytest.raises(KeyError), contextlib.ExitStack() as stack:
+            stack.enter_context(fsspec.open(url, "wb")).write(b"partial")
             raise KeyError
         with fsspec.open(url) as file:
             assert file.read() == fs.cat(fs_path) == b"old"

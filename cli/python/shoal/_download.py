@@ -7,10 +7,12 @@ import secrets
 import stat
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import TYPE_CHECKING, Self
 
 from . import _abi, _convert, _local
 from ._handle import Handle, Operation
+from ._overlap import Steps
 from ._pin import MEMORY_MAX, PINS_MAX, Pin, next_piece
 from .errors import ClosedError, CorruptError, InvalidError, NotFoundError, StaleError, UnavailableError
 from .file_info import FileInfo, copy_info, take_info
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
 BUFFER_SIZE = 32 * 1024
+SHARED_FLUSH_MAX = 16 * 1024 * 1024
 STREAM_AFTER = 4 * 1024 * 1024  # the library's window, which is how far a request without an end runs ahead
 
 
@@ -26,6 +29,7 @@ class Download(io.RawIOBase):
     """Requests the bytes that a read needs, or as many as have been read in sequence if that is more.
 
     The first request is for `length` bytes at `offset`, and `timeout` limits it. All others are for the same version.
+    Run describe() before any other method.
     """
 
     mode = "rb"
@@ -53,15 +57,22 @@ class Download(io.RawIOBase):
         # All bytes so far, while they come in ranges. The last request needs them to verify the file's digest.
         self._prefix: list[bytes] | None = [] if offset == 0 and length else None
         self._corruption: CorruptError | None = None
+        self._end = offset + length if length else _convert.INT64_MAX  # of the current request
         self._op = self._start(version, length, timeout=timeout)
+
+    def describe(self) -> Steps[Self]:
+        """Sets `info` and `permissions`."""
+        assert self._op
         try:
+            yield
             self.info, self.permissions = self._op.take(
                 "shoal_file_info", _abi.File, lambda file: (copy_info(file), _local.permissions_of(file))
             )
         except BaseException:
             self._stop()
             raise
-        self._end = min(offset + length, self.info.size) if length else self.info.size  # of the current request
+        self._end = min(self._end, self.info.size)
+        return self
 
     def _start(
         self, version: str | None, length: int | None, *, timeout: float | None = None, **members: object
@@ -250,7 +261,7 @@ def _inherit(fd: int, old_path: str, permissions: int | None) -> None:
     os.fchmod(fd, permissions)
 
 
-def save(handle: Handle, download: Download, path: _convert.FilePath, *, restores_mode: bool = False) -> None:
+def save(handle: Handle, download: Download, path: _convert.FilePath, *, restores_mode: bool = False) -> Steps[None]:
     """Replaces a regular file only with complete and durable content. Writes into anything else, such as a pipe.
 
     A new file gets the stored permissions less the umask. A replaced one keeps its own, unless `restores_mode` is set.
@@ -263,7 +274,7 @@ def save(handle: Handle, download: Download, path: _convert.FilePath, *, restore
         with open(path, "wb") as device:
             device.writelines(download.pieces())
         return
-    target = os.path.realpath(path)
+    target = os.path.realpath(path) if os.path.islink(path) else Path(path).absolute()
     _local.refuse_data_directory(handle, os.path.dirname(target))
     temporary = os.path.join(os.path.dirname(target), f".shoal-{secrets.token_hex(8)}")
     stored = 0o666 if download.permissions is None else download.permissions
@@ -274,6 +285,9 @@ def save(handle: Handle, download: Download, path: _convert.FilePath, *, restore
                 _inherit(file.fileno(), target, download.permissions if restores_mode else None)
             file.writelines(download.pieces())
             file.flush()
+            if download.info.size <= SHARED_FLUSH_MAX:  # This starts the write, so that several files share a flush.
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            yield
             handle.offload(lambda: os.fsync(file.fileno()))
         os.replace(temporary, target)
     except BaseException:

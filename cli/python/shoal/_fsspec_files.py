@@ -9,6 +9,7 @@ from . import _abi, _convert
 from ._download import BUFFER_SIZE, Download, Reader
 from ._failed_writes import is_called_by, is_cleanup
 from ._handle import Handle, Operation
+from ._overlap import complete
 from ._upload import Writer
 from .errors import InvalidError, PreconditionError, ShoalError
 from .file_info import FileInfo, change_options, reporting_existence, take_info
@@ -24,7 +25,7 @@ class ReadFile(Reader):
 
     def __init__(self, fs: Any, path: str, version: str | None, position: int = 0, raw: bool = False) -> None:
         self._download = self.download_type(fs.client._handle, path, version, length=BUFFER_SIZE, raw=raw)
-        super().__init__(self._download)
+        super().__init__(complete(self._download.describe()))
         self.fs, self.path, self.size, self.blocksize = fs, path, self.info.size, BLOCK_SIZE
         self.seek(position)
 

@@ -41,6 +41,14 @@ def attributes_of(path: _convert.FilePath) -> _abi.Attributes:
     return attributes
 
 
+def size_of(path: _convert.FilePath) -> int:
+    """An error is left to the transfer."""
+    try:
+        return os.path.getsize(path)
+    except OSError:
+        return 0
+
+
 def permissions_of(stored: _abi.File) -> int | None:
     permissions: int = library().shoal_local_permissions(stored.attributes)
     return None if permissions < 0 else permissions

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from . import _abi, _convert
 from ._handle import Handle, Operation
+from ._overlap import Steps
 from ._wrappers import Wrappers, tar_stream_exists
 from .errors import ClosedError, InvalidError, ShoalError
 from .file_info import FileInfo, copy_info, reporting_existence, take_info
@@ -46,23 +47,26 @@ def _read(handle: Handle, source: Source) -> bytes:
     return bytes(piece)
 
 
-def _send(op: Operation, source: Source) -> FileInfo | None:
+def _send(op: Operation, source: Source) -> Steps[FileInfo | None]:
     """Returns None if the upload must be rewound."""
     while piece := _read(op.handle, source):
         if not _write(op, piece):
             return None
     if op.call("shoal_write_end") == _abi.REWIND:
         return None
+    yield
     return op.next("shoal_file_info", _abi.File, copy_info)
 
 
-def upload(handle: Handle, source: Source, name: str, options: _abi.ChangeOptions, timeout: float | None) -> FileInfo:
+def upload(
+    handle: Handle, source: Source, name: str, options: _abi.ChangeOptions, timeout: float | None
+) -> Steps[FileInfo]:
     file: Any = source
     options.rewindable = hasattr(file, "seekable") and file.seekable()
     start = file.tell() if options.rewindable else 0
     op = handle.stream("shoal_put", _convert.text(name), options, timeout=timeout)
     with op, reporting_existence(options.if_absent):
-        while (info := _send(op, source)) is None:
+        while (info := (yield from _send(op, source))) is None:
             file.seek(start)
         return info
 

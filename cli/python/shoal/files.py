@@ -8,6 +8,7 @@ from typing import Literal, Unpack, overload
 from . import _abi, _convert, _local
 from ._download import Download, Reader, save
 from ._handle import Handle
+from ._overlap import Steps, complete
 from ._upload import PIECE_SIZE, Source, TextWriter, Writer, upload
 from .errors import InvalidError, NotFoundError
 from .file_info import (
@@ -101,7 +102,7 @@ class Files:
         if raw and mode != "rb":
             raise InvalidError(f"{name}: raw applies only to mode 'rb'")
         if reads:
-            reader = Reader(Download(self._handle, name, version, raw=raw))
+            reader = Reader(complete(Download(self._handle, name, version, raw=raw).describe()))
             return reader if binary else io.TextIOWrapper(reader, encoding or "utf-8", errors, newline)
         _refuse_folder(name)
         if mode[0] == "x":
@@ -113,7 +114,9 @@ class Files:
         self, name: str, content: _convert.Data, *, timeout: float | None = None, **options: Unpack[PutOptions]
     ) -> FileInfo:
         """Stores bytes, or text as UTF-8, and returns when the file is durable."""
-        content, change = _convert.data(content), change_options(**options)
+        return complete(self._put(name, _convert.data(content), change_options(**options), timeout))
+
+    def _put(self, name: str, content: bytes, change: _abi.ChangeOptions, timeout: float | None) -> Steps[FileInfo]:
         if content:
             _refuse_folder(name)
         if len(content) > PIECE_SIZE:
@@ -136,13 +139,18 @@ class Files:
         A whole file is verified. A range may be checked only by a node's checksums, which miss bytes that bad
         memory has changed. See "Reads that skip the digest" in the manual's limits.md.
         """
+        return complete(self._get(name, version, offset, length, timeout, raw))
+
+    def _get(
+        self, name: str, version: str | None, offset: int, length: int | None, timeout: float | None, raw: bool
+    ) -> Steps[bytes]:
         offset = _convert.integer("offset", offset, 0, _convert.INT64_MAX)
         end = _convert.INT64_MAX
         if length is not None:
             end = min(end, offset + _convert.integer("length", length))
             length = max(1, end - offset)  # C takes 0 for the rest of the file
         try:
-            download = Download(self._handle, name, version, offset, length, timeout, raw)
+            download = yield from Download(self._handle, name, version, offset, length, timeout, raw).describe()
         except InvalidError:
             if offset and offset > self.stat(name, version=version).size:
                 return b""
@@ -163,12 +171,17 @@ class Files:
         A seekable source survives a failover.
         """
         change = change_options(**options)
-        if not isinstance(source, str | os.PathLike):
-            _refuse_folder(name)
-            return upload(self._handle, source, name, change, timeout)
-        with open(source, "rb") as file:
-            change.attributes = _local.attributes_of(source)
-            return upload(self._handle, file, _target_name(name, os.fspath(source)), change, timeout)
+        if isinstance(source, str | os.PathLike):
+            return complete(self._upload(source, name, change, timeout))
+        _refuse_folder(name)
+        return complete(upload(self._handle, source, name, change, timeout))
+
+    def _upload(
+        self, path: _convert.FilePath, name: str, change: _abi.ChangeOptions, timeout: float | None = None
+    ) -> Steps[FileInfo]:
+        with open(path, "rb") as file:
+            change.attributes = _local.attributes_of(path)
+            return (yield from upload(self._handle, file, _target_name(name, os.fspath(path)), change, timeout))
 
     def download(
         self,
@@ -183,10 +196,15 @@ class Files:
 
         A new file gets the stored mode less the umask, and a replaced one keeps its mode.
         """
+        return complete(self._download(name, path, version, timeout, raw))
+
+    def _download(
+        self, name: str, path: _convert.FilePath, version: str | None, timeout: float | None, raw: bool
+    ) -> Steps[FileInfo]:
         if os.path.isdir(path) or os.fspath(path).endswith("/"):
             path = os.path.join(path, name.rpartition("/")[2])
-        with Download(self._handle, name, version, timeout=timeout, raw=raw) as download:
-            save(self._handle, download, path)
+        with (yield from Download(self._handle, name, version, timeout=timeout, raw=raw).describe()) as download:
+            yield from save(self._handle, download, path)
             return download.info
 
     def stat(self, name: str, *, version: str | None = None) -> FileInfo:
@@ -195,11 +213,18 @@ class Files:
 
     def exists(self, name: str) -> bool:
         """A folder exists if any name begins with it."""
+        if _convert.text(name).endswith(b"/"):
+            return complete(self._has_folder(name))
         try:
-            if not _convert.text(name).endswith(b"/"):
-                return self.stat(name) is not None
-            options = _convert.options(_abi.ListOptions, folders=True, page_size=1)
+            return self.stat(name) is not None
+        except NotFoundError:
+            return False
+
+    def _has_folder(self, name: str) -> Steps[bool]:
+        options = _convert.options(_abi.ListOptions, folders=True, page_size=1)
+        try:
             with self._handle.request("shoal_list", _convert.text(name), options) as op:
+                yield
                 return op.next("shoal_file_next", _abi.File, copy_info) is not None
         except NotFoundError:
             return False
@@ -228,37 +253,45 @@ class Files:
         """Removes a file. With `purge`, the bucket keeps no old version of it."""
         change = change_options(if_version=if_version, fence=fence)
         change.purge = purge
+        complete(self._remove(name, change, missing_ok=missing_ok))
+
+    def _remove(self, name: str, change: _abi.ChangeOptions, *, missing_ok: bool = False) -> Steps[None]:
         try:
-            self._handle.request("shoal_remove", _convert.text(name), change).finish()
+            with self._handle.request("shoal_remove", _convert.text(name), change) as op:
+                yield
+                op.finish()
         except NotFoundError:
             if not missing_ok:
                 raise
 
     def copy(self, source: str, target: str, **options: Unpack[CopyOptions]) -> FileInfo:
         """Copies a file without transferring its content."""
-        target = _target_name(target, source)
-        return self._change("shoal_copy", change_options(**options), _convert.text(source), _convert.text(target))
+        return complete(self._transfer("shoal_copy", source, target, change_options(**options)))
 
     def move(self, source: str, target: str, **options: Unpack[CopyOptions]) -> FileInfo:
         """Renames a file, also between buckets."""
-        target = _target_name(target, source)
-        return self._change("shoal_move", change_options(**options), _convert.text(source), _convert.text(target))
+        return complete(self._transfer("shoal_move", source, target, change_options(**options)))
+
+    def _transfer(self, function: str, source: str, target: str, change: _abi.ChangeOptions) -> Steps[FileInfo]:
+        return self._change(function, change, _convert.text(source), _convert.text(_target_name(target, source)))
 
     def undo(self, name: str, *, version: str | None = None, if_absent: bool = False) -> FileInfo:
         """Makes the latest old version of a replaced or removed file current again, or else that version."""
         change = change_options(if_absent=if_absent)
         change.version = _convert.version(version)
-        return self._change("shoal_restore", change, _convert.text(name))
+        return complete(self._change("shoal_restore", change, _convert.text(name)))
 
     def compose(self, parts: Sequence[str], target: str, **options: Unpack[PutOptions]) -> FileInfo:
         """Concatenates stored files without transferring their content."""
         _refuse_folder(target)
         names = _convert.array(_convert.texts("parts", parts))
-        return self._change("shoal_compose", change_options(**options), _convert.text(target), names, len(names))
+        change = change_options(**options)
+        return complete(self._change("shoal_compose", change, _convert.text(target), names, len(names)))
 
     def _change(
         self, function: str, change: _abi.ChangeOptions, *arguments: object, timeout: float | None = None
-    ) -> FileInfo:
+    ) -> Steps[FileInfo]:
         with self._handle.request(function, *arguments, change, timeout=timeout) as op:
+            yield
             with reporting_existence(change.if_absent):
                 return take_info(op)

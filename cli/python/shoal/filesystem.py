@@ -9,8 +9,8 @@ import shutil
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -24,6 +24,7 @@ from ._block_cache import BlockCachedFile
 from ._failed_writes import is_cleanup
 from ._fsspec_files import CompressedFile, ReadFile, StagedFile, WriteFile
 from ._fsspec_trees import Pair, select_downloads, select_uploads
+from ._overlap import UNKNOWN_SIZE, Steps, Task, complete, overlap
 from ._upload import warn_of_interruption
 from .client import Client, connect
 from .errors import AuthError, DeniedError, ExistsError, InvalidError, NotFoundError
@@ -31,7 +32,7 @@ from .file_info import FileInfo, change_options, take_info
 
 Entry = dict[str, Any]
 
-RANGES_AT_ONCE = 16
+_listed: ContextVar[dict[str, Entry] | None] = ContextVar("listed", default=None)
 _FSSPEC_OPTIONS = {"asynchronous", "loop", "use_listings_cache", "listings_expiry_time", "max_paths", "auto_mkdir"}
 
 
@@ -79,6 +80,31 @@ def _folders_of(pairs: list[tuple[str, str]], top: str) -> list[tuple[str, str]]
             source, target = posixpath.dirname(source), posixpath.dirname(target)
             folders.add((source, target))
     return sorted(folders)
+
+
+@contextmanager
+def _planning() -> Iterator[dict[str, Entry]]:
+    """Keeps the results of find(), because the base class asks for the type of each name that it has listed."""
+    listed: dict[str, Entry] = {}
+    token = _listed.set(listed)
+    try:
+        yield listed
+    finally:
+        _listed.reset(token)
+
+
+def _report_size(callback: Any, size: int | None) -> None:
+    if size is not None:
+        callback.set_size(size)
+        callback.absolute_update(size)
+
+
+def _reported(callback: Any, source: Any, target: Any, steps: Steps[int | None]) -> Steps[None]:
+    """The steps return the size of a file, or None for a folder."""
+    size = yield from steps
+    callback.relative_update()
+    with callback.branched(source, target) as child:
+        _report_size(child, size)
 
 
 def _task_or_thread() -> object:
@@ -185,44 +211,48 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     # Descriptions
 
-    def _head(self, name: str) -> FileInfo:
+    def _head(self, name: str) -> Steps[FileInfo]:
         """Unlike stat(), it does not count the replicas of each chunk."""
         with self.client._handle.request("shoal_head", _convert.text(name), None) as op:
+            yield
             if (info := take_info(op)).is_marker:
                 raise NotFoundError(f"{name}: no such file")
             return info
 
     def info(self, path: str, **_: Any) -> Entry:
-        name = self._strip_protocol(path)
+        return complete(self._describe(self._strip_protocol(path)))
+
+    def _describe(self, name: str) -> Steps[Entry]:
         if "/" not in name:
             if name and not self.client.exists(f"{name}/"):
                 self.client.bucket(name)
             return _directory(name)
         try:
-            return _entry(self._head(name))
+            return _entry((yield from self._head(name)))
         except (NotFoundError, DeniedError) as error:  # the rights for a folder do not cover its name without a slash
-            if self.client.exists(f"{name}/"):
+            if (yield from self.client._has_folder(f"{name}/")):
                 return _directory(name)
             raise (_os_error(errno.ENOENT, name) if isinstance(error, NotFoundError) else error) from None
 
-    def _type(self, path: str) -> str | None:
+    def _type(self, path: str) -> Steps[str | None]:
         """The base class would report a file as missing after any error."""
+        name = self._strip_protocol(path)
         try:
-            return str(self.info(path)["type"])
+            return str(((_listed.get() or {}).get(name) or (yield from self._describe(name)))["type"])
         except FileNotFoundError:
             return None
 
     def exists(self, path: str, **_: Any) -> bool:
-        return self._type(path) is not None
+        return complete(self._type(path)) is not None
 
     def isfile(self, path: str) -> bool:
-        return self._type(path) == "file"
+        return complete(self._type(path)) == "file"
 
     def isdir(self, path: str) -> bool:
-        return self._type(path) == "directory"
+        return complete(self._type(path)) == "directory"
 
     def modified(self, path: str) -> datetime:
-        return self._head(self._file_name(path)).modified
+        return complete(self._head(self._file_name(path))).modified
 
     def _list(self, name: str, *, folders: bool) -> Iterator[Entry]:
         if not name:
@@ -275,6 +305,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         if name and not found:
             with suppress(FileNotFoundError):
                 found[name] = self.info(name)
+        if (listed := _listed.get()) is not None:
+            listed.update((key, entry) for key, entry in found.items() if key != name)  # It may be a file too.
         names = sorted(key for key, entry in found.items() if withdirs or entry["type"] == "file")
         return {key: found[key] for key in names} if detail else names
 
@@ -399,7 +431,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         base = None
         if mode != "wb":
             with suppress(NotFoundError):
-                base = self._head(name)
+                base = complete(self._head(name))
         if base and mode == "xb":
             raise ExistsError(f"{name}: the file exists already")
         if base and base.encryption:  # refuse it before any plain text is sent
@@ -410,40 +442,72 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         return StagedFile(handle, name, base=base, if_absent=if_absent, autocommit=autocommit)
 
     def cat_file(
+        self, path: str, start: int | None = None, end: int | None = None, version: str | None = None, **options: Any
+    ) -> Any:
+        if "only_names" in options:
+            return path
+        return complete(self._read(path, start, end, version))
+
+    def _read(
         self, path: str, start: int | None = None, end: int | None = None, version: str | None = None, **_: Any
-    ) -> bytes:
+    ) -> Steps[bytes]:
         name, start = self._file_name(path), start or 0
         if start < 0 or (end or 0) < 0:
-            info = self.client.stat(name, version=version) if version else self._head(name)
+            info = self.client.stat(name, version=version) if version else (yield from self._head(name))
             version, (start, end, _step) = info.version, slice(start, end).indices(info.size)
-        return self.client.get(name, version=version, offset=start, length=None if end is None else max(0, end - start))
+        length = None if end is None else max(0, end - start)
+        return (yield from self.client._get(name, version, start, length, timeout=None, raw=False))
 
     def cat_ranges(
         self, paths: list[str], starts: Any, ends: Any, max_gap: None = None, on_error: str = "return", **options: Any
     ) -> list[bytes | Exception]:
-        """Fetches the ranges concurrently."""
         if not isinstance(paths, list):
             raise TypeError(f"paths takes a list, not {type(paths).__name__}")
         starts, ends = (limit if isinstance(limit, list | tuple) else [limit] * len(paths) for limit in (starts, ends))
+        results: list[bytes | Exception] = [b""] * len(paths)
 
-        def fetch(wanted: tuple[str, int | None, int | None]) -> bytes | Exception:
+        def fetch(index: int, path: str, start: int | None, end: int | None) -> Steps[None]:
             try:
-                return self.cat_file(*wanted, **options)
+                results[index] = yield from self._read(path, start, end, **options)
             except Exception as error:
                 if on_error != "return":
                     raise
-                return error
+                results[index] = error
 
-        ranges = list(zip(paths, starts, ends, strict=True))
-        with ThreadPoolExecutor(RANGES_AT_ONCE) as pool:
-            return list(pool.map(fetch, ranges))
+        ranges = enumerate(zip(paths, starts, ends, strict=True))
+        overlap([Task(str(index), 0, fetch(index, *wanted)) for index, wanted in ranges])
+        return results
+
+    def cat(self, path: Any, recursive: bool = False, on_error: str = "raise", **options: Any) -> Any:
+        """The base class selects the files."""
+        with _planning():
+            found = super().cat(path, recursive, on_error, only_names=True, **options)
+        if not isinstance(found, dict):
+            return self.cat_file(found, **options)
+        start, end = options.pop("start", None), options.pop("end", None)
+        contents = self.cat_ranges(
+            list(found), start, end, None, "raise" if on_error == "raise" else "return", **options
+        )
+        pairs = zip(found, contents, strict=True)
+        return {name: content for name, content in pairs if on_error == "return" or isinstance(content, bytes)}
+
+    def pipe(self, path: Any, value: bytes | None = None, **options: Any) -> None:
+        if not isinstance(path, dict):
+            super().pipe(path, value, **options)
+            return
+        pairs = ((self._strip_protocol(name), _convert.data(content)) for name, content in path.items())
+        overlap([Task(name, len(content), self._write(name, content, **options)) for name, content in pairs])
 
     def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **_: Any) -> None:
+        complete(self._write(path, value, mode))
+
+    def _write(self, path: str, value: bytes, mode: str = "overwrite", **_: Any) -> Steps[None]:
         if self._intrans:
             with self.open(path, "xb" if mode == "create" else "wb") as file:
                 file.write(value)
         else:
-            self.client.put(self._file_name(path), value, if_absent=mode == "create")
+            change = change_options(if_absent=mode == "create")
+            yield from self.client._put(self._file_name(path), _convert.data(value), change, None)
 
     def put(
         self,
@@ -459,7 +523,12 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         super().put(lpath, rpath, recursive, maxdepth=maxdepth, planned=pairs)
         if not (isinstance(lpath, list) and isinstance(rpath, list)):
             pairs = select_uploads(self.client._handle, lpath, pairs)
-        super().put([local for local, _ in pairs], [name for _, name in pairs], callback=callback, **options)
+        tasks = []
+        for local, name in pairs:
+            steps = _reported(callback, local, name, self._store(local, name, **options))
+            tasks.append(Task(self._strip_protocol(name), _local.size_of(local), steps))
+        callback.set_size(len(tasks))
+        overlap(tasks)
 
     def put_file(
         self,
@@ -473,25 +542,29 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         """Stores the file with its mode, or only adds the pair to `planned`."""
         if planned is not None:
             planned.append((lpath, rpath))
-        elif os.path.isdir(lpath):
-            self._put_directory(lpath, self._strip_protocol(rpath))
-        elif (error := sys.exception()) and is_cleanup(error):  # only a cache uploads when a block fails
+        else:
+            _report_size(callback, complete(self._store(lpath, rpath, mode)))
+
+    def _store(self, lpath: str, rpath: str, mode: str = "overwrite", **_: Any) -> Steps[int | None]:
+        if os.path.isdir(lpath):
+            yield from self._put_directory(lpath, self._strip_protocol(rpath))
+            return None
+        if (error := sys.exception()) and is_cleanup(error):  # only a cache uploads when a block fails
             Path(lpath).unlink(missing_ok=True)  # It would serve its partial file.
             warn_of_interruption(self._file_name(rpath), error)
-        else:
-            callback.set_size(os.path.getsize(lpath))
-            callback.absolute_update(self._upload(lpath, self._file_name(rpath), if_absent=mode == "create"))
+            return None
+        return (yield from self._upload(lpath, self._file_name(rpath), if_absent=mode == "create"))
 
-    def _put_directory(self, lpath: str, name: str) -> None:
+    def _put_directory(self, lpath: str, name: str) -> Steps[None]:
         if "/" in name and _local.is_private(_local.attributes_of(lpath)):
-            self.client._store_folder(lpath, f"{name}/")
+            yield from self.client._store_folder(lpath, f"{name}/")
         elif "/" in name:
-            self.mkdir(name)
+            yield from self._make_folder(name)
 
-    def _upload(self, lpath: str, name: str, *, if_absent: bool) -> int:
+    def _upload(self, lpath: str, name: str, *, if_absent: bool) -> Steps[int]:
         """Returns the size."""
         if not self._intrans:
-            return self.client.upload(lpath, name, if_absent=if_absent).size
+            return (yield from self.client._upload(lpath, name, change_options(if_absent=if_absent))).size
         with open(lpath, "rb") as source, self.open(name, "xb" if if_absent else "wb") as file:
             file.attributes = _local.attributes_of(lpath)
             shutil.copyfileobj(source, file)
@@ -509,16 +582,24 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         """Folders and patterns follow the rules of Client.download_tree()."""
         pairs: list[Pair] = []
         sources, targets = rpath, lpath
-        if self._only_resembles_pattern(rpath):
-            target = os.fspath(lpath) if isinstance(lpath, os.PathLike) else lpath
-            target = make_path_posix(target) if isinstance(target, str) else target
-            sources, targets = self._pair_as_name(rpath, target, recursive, maxdepth, os.path.isdir)
-        super().get(sources, targets, recursive, maxdepth=maxdepth, planned=pairs)
-        self._refuse_doubtful_replacement(rpath, (local for local, _ in pairs), os.path.isfile)
-        is_pattern = isinstance(rpath, str) and self._is_pattern(rpath)
-        if not isinstance(lpath, list) and (recursive or is_pattern):
-            pairs, options["in_tree"] = select_downloads(self, lpath, pairs), True
-        super().get([name for _, name in pairs], [local for local, _ in pairs], callback=callback, **options)
+        with _planning() as listed:
+            if self._only_resembles_pattern(rpath):
+                target = os.fspath(lpath) if isinstance(lpath, os.PathLike) else lpath
+                target = make_path_posix(target) if isinstance(target, str) else target
+                sources, targets = self._pair_as_name(rpath, target, recursive, maxdepth, os.path.isdir)
+            super().get(sources, targets, recursive, maxdepth=maxdepth, planned=pairs)
+            self._refuse_doubtful_replacement(rpath, (local for local, _ in pairs), os.path.isfile)
+            is_pattern = isinstance(rpath, str) and self._is_pattern(rpath)
+            if not isinstance(lpath, list) and (recursive or is_pattern):
+                pairs, options["in_tree"] = select_downloads(self, lpath, pairs), True
+        tasks = []
+        for local, name in pairs:
+            entry = listed.get(self._strip_protocol(name))
+            steps = _reported(callback, name, local, self._fetch(name, local, entry, **options))
+            path = os.path.abspath(local) if isinstance(local, str | os.PathLike) else ""
+            tasks.append(Task(path, entry["size"] if entry else UNKNOWN_SIZE, steps))
+        callback.set_size(len(tasks))
+        overlap(tasks)
 
     def get_file(
         self,
@@ -526,7 +607,6 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         lpath: Any,
         callback: Any = fsspec.callbacks.NoOpCallback(),
         planned: list[Pair] | None = None,
-        in_tree: bool = False,
         **options: Any,
     ) -> None:
         """The local file keeps its old content unless the whole download succeeds. `planned` is as in put_file()."""
@@ -535,20 +615,25 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             _refuse_unsafe_path(name, lpath)
         if planned is not None:
             planned.append((lpath, rpath))
-            return
-        if not is_path or options.get("outfile"):
+        elif not is_path or options.get("outfile"):
             super().get_file(rpath, lpath, callback=callback, **options)
-            return
-        if self.isdir(rpath):
-            self.client._restore_folder(f"{name}/", lpath)
-            return
-        if in_tree:
-            size = self.client._restore_file(self._file_name(rpath), Path(lpath))
         else:
-            os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
-            size = self.client.download(self._file_name(rpath), lpath).size
-        callback.set_size(size)
-        callback.absolute_update(size)
+            _report_size(callback, complete(self._fetch(rpath, lpath, None)))
+
+    def _fetch(
+        self, rpath: str, lpath: Any, entry: Entry | None, in_tree: bool = False, **options: Any
+    ) -> Steps[int | None]:
+        if not isinstance(lpath, str | os.PathLike) or options.get("outfile"):
+            self.get_file(rpath, lpath, **options)
+            return None
+        kind = entry["type"] if entry else (yield from self._type(rpath))
+        if kind == "directory":
+            yield from self.client._restore_folder(f"{self._strip_protocol(rpath)}/", lpath)
+            return None
+        if in_tree:
+            return (yield from self.client._restore_file(self._file_name(rpath), Path(lpath)))
+        os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
+        return (yield from self.client._download(self._file_name(rpath), lpath, None, timeout=None, raw=False)).size
 
     # Names
 
@@ -564,27 +649,33 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         """Checks all pairs first, because the base class would overwrite a source that it has yet to copy."""
         pairs: list[tuple[str, str]] = []
         sources, targets = path1, path2
-        if self._only_resembles_pattern(path1):
-            sources, targets = self._pair_as_name(path1, path2, recursive, maxdepth, self.isdir)
-        super().copy(sources, targets, recursive=recursive, maxdepth=maxdepth, planned=pairs)
+        with _planning():
+            if self._only_resembles_pattern(path1):
+                sources, targets = self._pair_as_name(path1, path2, recursive, maxdepth, self.isdir)
+            super().copy(sources, targets, recursive=recursive, maxdepth=maxdepth, planned=pairs)
         self._refuse_doubtful_replacement(path1, (target for _, target in pairs), self.isfile)
         _refuse_overlap(pairs, moves="moved_folders" in options)
         is_tree = bool(pairs) and recursive and isinstance(path1, str) and not self._is_pattern(path1)
         if is_tree and maxdepth is not None:
             for source, target in _folders_of(pairs, self._strip_protocol(path1)):
-                self._transfer_folder("shoal_copy", source, target)
+                complete(self._transfer_folder("shoal_copy", source, target))
         elif is_tree and "moved_folders" in options and self._rename_directory(*pairs[0]):
             return
-        sources, targets = [source for source, _ in pairs], [target for _, target in pairs]
-        super().copy(sources, targets, recursive=recursive, on_error=on_error, **options)
+        missing_ok = recursive if on_error is None else on_error != "raise"
 
-    def _transfer_folder(self, function: str, source: str, target: str) -> bool:
+        def copy_one(source: str, target: str) -> Steps[None]:
+            with suppress(FileNotFoundError) if missing_ok else suppress():
+                yield from self._copy(source, target, options.get("moved_folders"))
+
+        overlap([Task(target, 0, copy_one(source, target)) for source, target in pairs])
+
+    def _transfer_folder(self, function: str, source: str, target: str) -> Steps[bool]:
         """Copies or moves the name that holds a folder's mode, owner and time, if it has one and the target is new."""
-        if "/" not in source or "/" not in target or self.client.exists(f"{target}/"):
+        if "/" not in source or "/" not in target or (yield from self.client._has_folder(f"{target}/")):
             return False
         names = _convert.text(f"{source}/"), _convert.text(f"{target}/")
         try:
-            self.client._change(function, change_options(if_absent=True), *names)
+            yield from self.client._change(function, change_options(if_absent=True), *names)
         except (NotFoundError, ExistsError):
             return False
         return True
@@ -595,34 +686,35 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             return False
         if not self.isdir(source):
             return False
-        return self._transfer_folder("shoal_move", source, target) and not self.client.exists(f"{source}/")
+        return complete(self._transfer_folder("shoal_move", source, target)) and not self.client.exists(f"{source}/")
 
     def cp_file(
         self,
         path1: str,
         path2: str,
         planned: list[tuple[str, str]] | None = None,
-        moved_folders: list[str] | None = None,
         **_: Any,
     ) -> None:
-        """Copies inside the swarm, or only adds the pair to `planned`.
-
-        mv() passes `moved_folders`, which collects the folders that it must remove.
-        """
+        """Copies inside the swarm, or only adds the pair to `planned`."""
         source, target = self._strip_protocol([path1, path2])
         if planned is not None:
             planned.append((source, target))
-            return
+        else:
+            complete(self._copy(source, target, None))
+
+    def _copy(self, source: str, target: str, moved_folders: list[str] | None) -> Steps[None]:
+        """mv() passes `moved_folders`, which collects the folders that it must remove."""
         if source == target:
             return
-        change = self.client.copy if moved_folders is None else self.client.move
+        function = "shoal_copy" if moved_folders is None else "shoal_move"
         try:
-            change(self._file_name(source), self._file_name(target))
+            names = self._file_name(source), self._file_name(target)
+            yield from self.client._transfer(function, *names, change_options())
         except (NotFoundError, IsADirectoryError):
-            if not self.isdir(source):
+            if (yield from self._type(source)) != "directory":
                 raise
-            if "/" in target and not self._transfer_folder("shoal_copy", source, target):
-                self.mkdir(target)
+            if "/" in target and not (yield from self._transfer_folder("shoal_copy", source, target)):
+                yield from self._make_folder(target)
             if moved_folders is not None:
                 moved_folders.append(source)
 
@@ -633,16 +725,19 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         if not recursive and isinstance(path1, str) and not self._is_pattern(path1) and self.isdir(path1):
             raise _os_error(errno.EISDIR, path1)
         self.copy(path1, path2, recursive=recursive, maxdepth=maxdepth, on_error="raise", moved_folders=folders)
-        for folder in reversed(folders):
-            self._remove_if_empty(folder)
+        overlap([Task(folder, 0, self._remove_if_empty(folder)) for folder in folders], folders_last=True)
 
-    def _is_empty(self, name: str) -> bool:
-        return not any(self._list(name, folders=True))
+    def _is_empty(self, name: str) -> Steps[bool]:
+        with suppress(NotFoundError):
+            listing = self.client.list(f"{name}/", folders=True)
+            yield
+            return all(_entry(info)["name"].rstrip("/") == name for info in listing)
+        return True
 
-    def _remove_if_empty(self, name: str) -> None:
+    def _remove_if_empty(self, name: str) -> Steps[None]:
         """An empty folder is a name that ends in a slash."""
-        if "/" in name and self._is_empty(name):
-            self.client.remove(f"{name}/", missing_ok=True)
+        if "/" in name and (yield from self._is_empty(name)):
+            yield from self.client._remove(f"{name}/", change_options(), missing_ok=True)
 
     def rm_file(self, path: str) -> None:
         self.client.remove(self._file_name(path))
@@ -652,16 +747,18 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         names = self.expand_path(path, recursive=recursive, maxdepth=maxdepth)
         if "" in names:
             raise InvalidError("the root cannot be removed; name a bucket")
-        for name in reversed(names):
-            try:
-                self.rm_file(name)
-            except (NotFoundError, IsADirectoryError):
-                if recursive:
-                    self._remove_if_empty(name)
-                elif self.isdir(name):
-                    raise _os_error(errno.EISDIR, name) from None
-                else:
-                    raise
+        overlap([Task(name, 0, self._remove(name, recursive)) for name in names], folders_last=True)
+
+    def _remove(self, name: str, recursive: bool) -> Steps[None]:
+        try:
+            yield from self.client._remove(self._file_name(name), change_options())
+        except (NotFoundError, IsADirectoryError):
+            if recursive:
+                yield from self._remove_if_empty(name)
+            elif (yield from self._type(name)) == "directory":
+                raise _os_error(errno.EISDIR, name) from None
+            else:
+                raise
 
     def mkdir(self, path: str, create_parents: bool = True, **_: Any) -> None:
         """Creates a bucket or an empty folder. A file needs neither, so makedirs() does nothing."""
@@ -670,14 +767,18 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             if self.exists(name):
                 raise _os_error(errno.EEXIST, name)
             self.client.create_bucket(name)
-        elif not self._intrans and not self.client.exists(f"{name}/"):
-            self.client.put(f"{name}/", b"")
+        else:
+            complete(self._make_folder(name))
+
+    def _make_folder(self, name: str) -> Steps[None]:
+        if not self._intrans and not (yield from self.client._has_folder(f"{name}/")):
+            yield from self.client._put(f"{name}/", b"", change_options(), None)
 
     def rmdir(self, path: str) -> None:
         name = self._strip_protocol(path)
         if "/" not in name:
             self.client.remove_bucket(name)
-        elif not self._is_empty(name):
+        elif not complete(self._is_empty(name)):
             raise _os_error(errno.ENOTEMPTY, name)
         else:
-            self._remove_if_empty(name)
+            complete(self._remove_if_empty(name))

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from . import _abi, _convert, _local
 from ._download import Download, save
+from ._overlap import Steps, Task, overlap
 from .errors import InvalidError, NotFoundError
 from .file_info import change_options
 from .files import Files
@@ -39,7 +40,7 @@ def _scan(tree: _local.Tree, directory: Path, prefix: str) -> Iterator[tuple[Pat
 
 
 class Trees(Files):
-    """These methods copy one file at a time, with its permissions, and remove nothing.
+    """These methods copy many files at once, with their permissions, and remove nothing.
 
     As the commands do, they leave out the paths that a .shoalignore names, unless `ignore` is false. They also leave
     out data directories and files with a secret of Shoal, each with a RuntimeWarning.
@@ -49,31 +50,30 @@ class Trees(Files):
         """Stores the content of a local directory in a folder, and returns the number of files."""
         folder = _folder(folder)
 
-        def scan() -> list[tuple[str, Path]]:  # It owns the rules, because it outlasts a cancelled coroutine.
+        def scan() -> list[Task]:  # It owns the rules, because it outlasts a cancelled coroutine.
             with _local.Tree(self._handle, directory, ignore=ignore) as tree:
                 found = sorted((folder + relative, path) for path, relative in _scan(tree, Path(directory), ""))
                 tree.review()
-                return found
+                return [Task(name, _local.size_of(path), self._store(path, name)) for name, path in found]
 
-        entries = self._handle.offload(scan)
-        for name, path in entries:
-            if name.endswith("/"):
-                self._store_folder(path, name)
-            else:
-                self.upload(path, name)
-        return sum(not name.endswith("/") for name, _ in entries)
+        tasks = self._handle.offload(scan)
+        overlap(tasks)
+        return sum(not task.path.endswith("/") for task in tasks)
 
-    def _store_folder(self, directory: _convert.FilePath, name: str) -> None:
+    def _store(self, path: Path, name: str) -> Steps[object]:
+        return self._store_folder(path, name) if name.endswith("/") else self._upload(path, name, change_options())
+
+    def _store_folder(self, directory: _convert.FilePath, name: str) -> Steps[None]:
         if name.count("/") == 1:  # a bucket has no mode
             return
         change = change_options()
         change.attributes = _local.attributes_of(directory)
-        self._change("shoal_put_bytes", change, _convert.text(name), b"", 0)
+        yield from self._change("shoal_put_bytes", change, _convert.text(name), b"", 0)
 
     def download_tree(self, folder: str, directory: _convert.FilePath, *, ignore: bool = True) -> int:
         """Writes the content of a folder into a local directory, and returns the number of files."""
         folder = _folder(folder)
-        entries: dict[str, tuple[str, int]] = {}
+        entries: dict[str, tuple[str, int, int]] = {}
         for info in self.list(folder):
             name = info.name if "/" in info.name else f"default/{info.name}"
             relative = name.removeprefix(folder).removesuffix("/")
@@ -81,36 +81,40 @@ class Trees(Files):
                 raise InvalidError(f"{name} has no safe local path; fetch it with download()")
             if relative in entries:
                 raise InvalidError(f"{name} is both a file and a folder; fetch the file with download()")
-            entries[relative] = name, stat.S_IFMT(info.mode)
+            entries[relative] = name, stat.S_IFMT(info.mode), info.size
         if not entries:
             raise NotFoundError(f"{folder}: no such folder")
 
         with _local.Tree(self._handle, directory, ignore=ignore) as tree:
-            paths = {relative: name.endswith("/") for relative, (name, _) in entries.items()}
+            paths = {relative: name.endswith("/") for relative, (name, _, _) in entries.items()}
             taken = sorted(tree.select_downloads(paths, lambda relative: self.get(folder + relative)))
-        for name, kind in (entries[relative] for relative in taken):
+        for name, kind, _ in (entries[relative] for relative in taken):
             if kind not in (0, stat.S_IFREG, stat.S_IFDIR):
                 raise InvalidError(f"{name} is neither a regular file nor a directory; {_REMEDY}")
+        tasks = []
         for relative in taken:
+            name, _, size = entries[relative]
             if not paths[relative]:
-                self._restore_file(folder + relative, Path(directory, relative))
+                tasks.append(Task(name, size, self._restore_file(folder + relative, Path(directory, relative))))
             elif relative or not os.path.exists(directory):
-                self._restore_folder(entries[relative][0], Path(directory, relative))
+                tasks.append(Task(name, 0, self._restore_folder(name, Path(directory, relative))))
+        overlap(tasks)
         return sum(not paths[relative] for relative in taken)
 
-    def _restore_folder(self, name: str, path: _convert.FilePath) -> None:
+    def _restore_folder(self, name: str, path: _convert.FilePath) -> Steps[None]:
         try:
             with self._handle.request("shoal_head", _convert.text(name), None) as op:
+                yield
                 permissions = op.take("shoal_file_info", _abi.File, lambda file: [_local.permissions_of(file)])[0]
         except (NotFoundError, InvalidError):  # only its files imply it, or it is a bucket
             permissions = None
         _local.make_directory(path, permissions)
 
-    def _restore_file(self, name: str, path: Path) -> int:
+    def _restore_file(self, name: str, path: Path) -> Steps[int]:
         """Returns its size."""
         os.makedirs(path.parent, exist_ok=True)
         if path.is_dir():
             raise InvalidError(f"{name} cannot replace the directory {path}")
-        with Download(self._handle, name, None) as download:
-            save(self._handle, download, path, restores_mode=True)
+        with (yield from Download(self._handle, name, None).describe()) as download:
+            yield from save(self._handle, download, path, restores_mode=True)
             return download.info.size
