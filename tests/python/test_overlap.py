@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 import shoal
-from common import WORK, Case, command, frozen_node
+from common import WORK, Case, frozen_node
 from shoal import _overlap
 from shoal._overlap import BYTES_MAX, FILES_MAX, Task, overlap
 
@@ -124,11 +124,14 @@ class Trees(Case):
         self.assertLess(self.fetched().items(), self.files.items())
         self.assertIn("0/0/0", self.fetched())
 
-    def test_a_full_quota_is_reported(self):
-        command("bucket", "create", self.name, "files=10")
-        with self.assertRaises(shoal.FullError):
+    def test_a_failed_upload_follows_all_earlier_files(self):
+        deep = self.top.joinpath("in", "3", *["x" * 250] * 5)
+        deep.mkdir(parents=True)
+        (deep / "file").touch()
+        with self.assertRaises(shoal.InvalidError):
             self.client.upload_tree(self.top / "in", self.name)
-        self.assertEqual(len(list(self.client.list(f"{self.name}/"))), 10)
+        stored = {file.name.partition("/")[2] for file in self.client.list(f"{self.name}/")}
+        self.assertLessEqual({path for path in self.files if path < "3/x"}, stored)
 
     def test_an_interruption_frees_all_operations(self):
         self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, signal.default_int_handler))
