@@ -47,7 +47,7 @@ from workload import Plan
 TOP = Path(__file__).resolve().parents[3]
 PAGE = TOP / "cli/manual/performance.md"
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x20000
-DEFAULT_SYSTEMS = "shoal,coded,encrypted,warm,minio,garage,seaweedfs,etcd,rsync"
+DEFAULT_SYSTEMS = "shoal,coded,encrypted,warm,minio,minio-tls,garage,seaweedfs,etcd,rsync"
 
 
 def absolute(text: str) -> Path:

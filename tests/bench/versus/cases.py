@@ -318,7 +318,7 @@ def folder_cases() -> dict[str, Case]:
 
 COPIES = ("shoal", "old", "older")
 SHOALS = (*COPIES, "coded", "old-coded", "zstd")
-STORES = (*SHOALS, "minio", "garage", "seaweedfs")
+STORES = (*SHOALS, "minio", "minio-tls", "garage", "seaweedfs")
 SMALL, LARGE = Setup("small"), Setup("large")
 WITH_MINIO = (*COPIES, "minio")
 DISK = Setup("disk", nodes=1, has_hard_disks=True)

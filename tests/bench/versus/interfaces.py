@@ -151,8 +151,7 @@ def connect(system: System) -> dict[str, type[Interface]]:
         return {"S3": Mc, "fsspec": S3fs}
 
     place = {"SHOAL_SWARM": "bench"} if system.setup.has_remote_client else {"SHOAL_DATA": str(system.data / "1")}
-    package = Path(os.environ.get("BENCH_PYTHON_PACKAGE", TOP / "cli/python"))
-    system.env.update(place, PYTHONPATH=str(package), SHOAL_LIBRARY=str(system.program.with_name("libshoal.so.0")))
+    system.env.update(place, PYTHONPATH=str(TOP / "cli/python"), SHOAL_LIBRARY=str(system.build / "libshoal.so.0"))
     with_keys: dict[str, type[Interface]] = {
         "commands": Commands,
         "libshoal": Library,

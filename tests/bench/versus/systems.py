@@ -436,6 +436,13 @@ class Minio(System):
         return opener.open(url, timeout=10)
 
 
+class TlsMinio(Minio):
+    """It encrypts between its servers, as Shoal does. One port serves both, so its clients must use TLS too."""
+
+    def __init__(self, program: Path, build: Path, folder: Path, setup: Setup) -> None:
+        super().__init__(program, build, folder, dataclasses.replace(setup, tls=True))
+
+
 class Rsync(System):
     """One copy, through rsync's daemon, without encryption. It syncs a large file, but not the files of a tree."""
 
@@ -636,6 +643,7 @@ class Contender:
 SYSTEMS = {
     "shoal": Contender("Shoal", Shoal, "shoal"),
     "minio": Contender("MinIO", Minio, "minio"),
+    "minio-tls": Contender("MinIO, TLS", TlsMinio, "minio"),
     "coded": Contender("Shoal, coded", CodedShoal, "shoal"),
     "etcd": Contender("etcd", Etcd, "etcd"),
     "warm": Contender("Shoal, warm", WarmShoal, "shoal"),
