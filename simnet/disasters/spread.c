@@ -16,7 +16,7 @@ static bool is_placed_learner(const struct swarm_node *n, uint32_t group) {
     return arc_nodes_has_learner(groups_goal(node_groups(n->node), group), n->number);
 }
 
-/* A copy beyond the replica count that only some arcs have gives way to a step that makes the weakest arc stronger. */
+/* A copy beyond the replica count that only some arcs have. It may give way to a further voter of the weakest arc. */
 static bool is_stray_extra(struct swarm *w, const struct swarm_node *n, uint32_t group) {
     const struct raft_config *config = checker_config(w->raft_checker, group);
     unsigned copies = 0;
@@ -44,10 +44,10 @@ static bool is_lasting(struct swarm *w, uint32_t host, uint32_t group, const str
     if (row->flags & RAFT_VOTER) {
         return groups_places(node_groups(n->node), group, row->node);
     }
-    return is_placed_learner(n, group) && !is_stray_extra(w, n, group);
+    return is_placed_learner(n, group);
 }
 
-enum counted_replicas { ALL_REPLICAS, LASTING_REPLICAS };
+enum counted_replicas { ALL_REPLICAS, LASTING_REPLICAS, LASTING_BUT_STRAY_REPLICAS };
 
 static unsigned count_domains(struct swarm *w, const struct digest *digest, enum domain_kind kind,
                               enum counted_replicas counted) {
@@ -57,6 +57,10 @@ static unsigned count_domains(struct swarm *w, const struct digest *digest, enum
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
         const uint32_t host = copies_host(w, row->node);
         if (host == 0 || holdings_form(w, host, digest) == HOLDING_NONE) {
+            continue;
+        }
+        const bool is_learner = !(row->flags & RAFT_VOTER) && swarm_node(w, host)->ready;
+        if (counted == LASTING_BUT_STRAY_REPLICAS && is_learner && is_stray_extra(w, swarm_node(w, host), group)) {
             continue;
         }
         if (counted == ALL_REPLICAS || is_lasting(w, host, group, row)) {
@@ -84,17 +88,21 @@ void spread_record(struct disaster *d, struct chunk_spreads *spreads) {
     for (struct chunk_spread *chunk = spreads->chunks; chunk < spreads->chunks + spreads->count; chunk++) {
         for (enum domain_kind kind = DOMAIN_NODE; kind < DOMAIN_KINDS; kind++) {
             chunk->domains[kind] = count_domains(&d->stage.swarm, &chunk->digest, kind, LASTING_REPLICAS);
+            chunk->firm_domains[kind] =
+                count_domains(&d->stage.swarm, &chunk->digest, kind, LASTING_BUT_STRAY_REPLICAS);
         }
     }
+    spreads->least_voters = household_redundancy(d, false).voters;
 }
 
 bool spread_check(struct disaster *d, const struct chunk_spreads *spreads) {
     static const char *const names[] = {[DOMAIN_NODE] = "nodes", [DOMAIN_HOST] = "machines", [DOMAIN_ZONE] = "zones"};
+    const bool weakest_has_gained = household_redundancy(d, false).voters > spreads->least_voters;
     d->stage.checking = RUN_TOLERANCE;
     for (const struct chunk_spread *chunk = spreads->chunks; chunk < spreads->chunks + spreads->count; chunk++) {
         for (enum domain_kind kind = DOMAIN_NODE; kind < DOMAIN_KINDS; kind++) {
             const unsigned now = count_domains(&d->stage.swarm, &chunk->digest, kind, ALL_REPLICAS);
-            if (now < chunk->domains[kind]) {
+            if (now < (weakest_has_gained ? chunk->firm_domains[kind] : chunk->domains[kind])) {
                 return stage_fail(&d->stage, "a chunk of %s has gone from %u %s to %u without an operator",
                                   chunk->file->name, chunk->domains[kind], names[kind], now);
             }

@@ -7,11 +7,13 @@
 #define SPREAD_CHUNKS_MAX (2 * INVENTORY_MAX)
 
 struct chunk_spreads {
+    unsigned least_voters; /* of any group */
     uint32_t file_count, count;
     struct chunk_spread {
         const struct inventory_file *file;
         struct digest digest;
-        unsigned domains[DOMAIN_KINDS]; /* with a copy or a shard */
+        unsigned domains[DOMAIN_KINDS];      /* with a copy or a shard */
+        unsigned firm_domains[DOMAIN_KINDS]; /* without an extra copy that only some arcs have */
     } chunks[SPREAD_CHUNKS_MAX];
 };
 

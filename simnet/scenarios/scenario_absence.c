@@ -24,6 +24,7 @@
 #define EVEN_FILES 400 /* so many that the arcs are about equally large */
 #define EVEN_FILE_BYTES 52000
 #define FEW_CHUNKS_BYTES ((uint64_t)2 << 20)
+#define ENOUGH_BYTES ((uint64_t)11 << 20) /* for 24 files, but not for half as much again */
 #define SMALL_BYTES ((uint64_t)16 << 20)
 
 static struct sim_fixture *found(struct script *s, struct fixture_options options) {
@@ -219,7 +220,7 @@ static void return_full_beside_part_time(struct script *s) {
                .nodes = 5, .layout = "abcde", .witnesses = NODE(3), .part_time = NODE(4) | NODE(5), .bits = BITS});
     fixture_run_for(d, SETTLE_MS);
     fixture_go_out(d, AWAY);
-    for (int i = 0; i < FILES; i++) {
+    for (int i = 0; i < 2 * FILES; i++) {
         (void)coded_put(d);
     }
     struct sim_host *host = fixture_host(d, AWAY);
@@ -230,6 +231,9 @@ static void return_full_beside_part_time(struct script *s) {
     for (uint32_t group = 0; group <= 1u << BITS; group++) {
         script_expect(s, row_in(d, group, 4).id && row_in(d, group, 5).id, "a part-time node has lost its copy");
     }
+    sim_disk_fill(host, disk_budget_reserve(sim_disk_size_bytes(host)) + ENOUGH_BYTES);
+    fixture_run_for(d, 2 * SWEPT_MS);
+    script_expect(s, fixture_count_votes(d, AWAY) == 1u << BITS, "a node with the space for all arcs keeps its limit");
     coded_fill_disk(d, AWAY, false);
     fixture_run_for(d, SWEPT_MS);
     fixture_end(d);
