@@ -1,5 +1,5 @@
-/* Works on the files of one folder as a plain program with libshoal would: 16 threads share a handle, and each takes the
- * next file. The environment selects the swarm. Directories and folders end in a slash.
+/* Works on the files of one folder as a plain program with libshoal would: 16 threads share a handle, and each takes
+ * the next file. The environment selects the swarm. Directories and folders end in a slash.
  *
  *     bench_library put DIRECTORY FOLDER | get FOLDER DIRECTORY | list FOLDER | copy FOLDER FOLDER | remove FOLDER */
 #include <dirent.h>

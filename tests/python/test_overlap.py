@@ -2,15 +2,18 @@
 
 import os
 import random
+import resource
 import signal
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import shoal
 from common import WORK, Case, frozen_node
 from shoal import _overlap
 from shoal._overlap import BYTES_MAX, FILES_MAX, Task, overlap
+from shoal.file_info import change_options
 
 
 class Outage(Exception):
@@ -68,6 +71,16 @@ class Window(unittest.TestCase):
         overlap([log.task(f"folder/{n}") for n in range(3 * FILES_MAX)])
         self.assertEqual(log.most, FILES_MAX)
 
+    def test_all_calls_share_a_quarter_of_the_descriptors(self):
+        def call_again():
+            overlap([log.task(f"inner/{n}") for n in range(FILES_MAX)])
+
+        limits, log = resource.getrlimit(resource.RLIMIT_NOFILE), Log()
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (128, limits[1]))
+        overlap([*(log.task(f"outer/{n}") for n in range(FILES_MAX)), log.task("last", check=call_again)])
+        self.assertEqual((log.most, len(log.ended)), (32, 2 * FILES_MAX + 1))
+
     def test_tasks_of_one_path_keep_their_order(self):
         log = Log()
         overlap([log.task("a", pauses=3), log.task("b"), log.task("a/", pauses=0)])
@@ -115,6 +128,27 @@ class Trees(Case):
         self.assertEqual(self.client.upload_tree(self.top / "in", self.name), len(self.files))
         self.assertEqual(self.client.download_tree(self.name, self.top / "out"), len(self.files))
         self.assertEqual(self.fetched(), self.files)
+
+    def test_a_replaced_file_is_never_on_disk_twice_beside_another(self):
+        def replace(*paths):
+            counts.append(len(list(self.top.glob("out/0/0/.shoal-*"))))
+            os.rename(*paths)
+
+        counts = []
+        self.client.upload_tree(self.top / "in", self.name)
+        self.client.download_tree(self.name, self.top / "out")
+        with mock.patch("os.replace", replace):
+            self.client.download_tree(self.name, self.top / "out")
+        self.assertEqual(max(counts), 1)
+
+    def test_a_time_limit_begins_when_its_file_is_awaited(self):
+        client = self.enterContext(shoal.connect(timeout=2))
+        steps = client._put(self.file, b"content", change_options(), None)
+        with frozen_node():
+            next(steps)
+            with self.assertRaises(shoal.ShoalError):
+                client.stat(self.file)
+        self.assertEqual(_overlap.complete(steps).size, len(b"content"))
 
     def test_a_failed_download_leaves_only_whole_files(self):
         self.client.upload_tree(self.top / "in", self.name)

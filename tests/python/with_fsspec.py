@@ -84,6 +84,18 @@ class TestShoal(Fixtures):
         assert fs.ls(fs_path, detail=False) == [f"{fs_path}/in"]
         assert fs.cat(list(files)) == files
 
+    def test_a_callback_can_refuse_a_file(self, fs, fs_path, tmp_path):
+        (tmp_path / "file").touch()
+        with pytest.raises(KeyError):
+            fs.put(f"{tmp_path}/*", f"{fs_path}/", callback=mock.Mock(**{"branched.side_effect": KeyError}))
+        assert not fs.exists(fs_path)
+
+    def test_a_pattern_with_a_folder_removes_nothing_unless_recursive(self, fs, fs_path):
+        fs.pipe(files := {f"{fs_path}/{name}": b"" for name in ("a", "folder/b", "z")})
+        with pytest.raises(IsADirectoryError):
+            fs.rm(f"{fs_path}/*")
+        assert fs.find(fs_path) == list(files)
+
     def test_the_last_source_of_a_target_wins(self, fs, fs_path, tmp_path):
         large, small, target = tmp_path / "large", tmp_path / "small", f"{fs_path}/target"
         large.write_bytes(os.urandom(2 * MIB))

@@ -7,7 +7,6 @@ import secrets
 import stat
 from collections.abc import Iterator
 from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING, Self
 
 from . import _abi, _convert, _local
@@ -274,7 +273,7 @@ def save(handle: Handle, download: Download, path: _convert.FilePath, *, restore
         with open(path, "wb") as device:
             device.writelines(download.pieces())
         return
-    target = os.path.realpath(path) if os.path.islink(path) else Path(path).absolute()
+    target = os.path.realpath(path)
     _local.refuse_data_directory(handle, os.path.dirname(target))
     temporary = os.path.join(os.path.dirname(target), f".shoal-{secrets.token_hex(8)}")
     stored = 0o666 if download.permissions is None else download.permissions
@@ -285,9 +284,9 @@ def save(handle: Handle, download: Download, path: _convert.FilePath, *, restore
                 _inherit(file.fileno(), target, download.permissions if restores_mode else None)
             file.writelines(download.pieces())
             file.flush()
-            if download.info.size <= SHARED_FLUSH_MAX:  # This starts the write, so that several files share a flush.
-                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-            yield
+            if mode is None and download.info.size <= SHARED_FLUSH_MAX:  # A replacement holds its space twice.
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)  # It starts the write.
+                yield  # The files in flight then share a commit of the file system's journal.
             handle.offload(lambda: os.fsync(file.fileno()))
         os.replace(temporary, target)
     except BaseException:

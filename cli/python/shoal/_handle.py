@@ -15,6 +15,7 @@ from typing import Any, Self, TypeVar
 
 from . import _abi, _convert
 from ._library import error_of, library
+from ._overlap import Steps
 from .errors import ClosedError, ShoalError, TimedOutError
 
 T = TypeVar("T")
@@ -78,6 +79,20 @@ class Handle:
     def request(self, function: str, *arguments: object, timeout: float | None = None) -> "Operation":
         """Starts an operation that may last for `timeout`, or else for the client's."""
         return self.start(function, *arguments, timeout=self.timeout if timeout is None else timeout)
+
+    def send(self, function: str, *arguments: object, timeout: float | None = None) -> Steps["Operation"]:
+        """As request(), but the time counts only after the yield, because other files may be ahead on the link."""
+        timeout_ms = _convert.option_ms("timeout", self.timeout if timeout is None else timeout)
+        op = self.start(function, *arguments)
+        op.idle_timeout = None
+        try:
+            yield
+            if timeout_ms:
+                op.set_timeout(timeout_ms)
+        except BaseException:
+            op.close()
+            raise
+        return op
 
     def stream(self, function: str, *arguments: object, timeout: float | None = None) -> "Operation":
         """Starts a transfer or a listing that may last for `timeout`. Otherwise `stall_timeout` limits each wait."""
@@ -179,6 +194,9 @@ class Operation:
 
         self._exclusively(action)
 
+    def set_timeout(self, timeout_ms: int) -> None:
+        self._exclusively(lambda: self._lib.shoal_op_set_timeout(self._pointer, timeout_ms))
+
     def attempt(self, function: str, *arguments: object, then: Callable[[], None] | None = None) -> int:
         """Calls the function once, and returns a status that is no error. `then` copies the results of a success."""
 
@@ -199,7 +217,7 @@ class Operation:
             raise TimedOutError("no result arrived within the timeout")
         left = [limit - waited for limit in (timeout, self.idle_timeout) if limit is not None and limit > waited]
         if self.idle_timeout is not None and waited >= self.idle_timeout:
-            self._exclusively(lambda: self._lib.shoal_op_set_timeout(self._pointer, 0))  # it knows if a change was sent
+            self.set_timeout(0)  # it knows if a change was sent
         self.handle.pause(self, min(left, default=None))
 
     def call(

@@ -6,6 +6,7 @@ resumed. Meanwhile the requests of the other files are under way. Callbacks and 
 
 import math
 import posixpath
+import resource
 from collections import defaultdict, deque
 from collections.abc import Generator, Sequence
 from typing import NamedTuple, TypeVar
@@ -13,9 +14,13 @@ from typing import NamedTuple, TypeVar
 T = TypeVar("T")
 Steps = Generator[None, None, T]
 
-FILES_MAX = 96  # in flight; each may have an open local file
+FILES_MAX = 96  # in flight
+DESCRIPTOR_SHARE = 4  # Each task may have an open file, so all calls together take this part of the limit.
 BYTES_MAX = 24 * 1024 * 1024  # as for the commands; a larger file travels alone
 UNKNOWN_SIZE = BYTES_MAX // 32
+
+
+_windows: set["_Window"] = set()
 
 
 class Task(NamedTuple):
@@ -59,9 +64,16 @@ class _Window:
     def __init__(self) -> None:
         self._tasks: deque[Task] = deque()
         self._bytes = 0
+        self._process_max = resource.getrlimit(resource.RLIMIT_NOFILE)[0] // DESCRIPTOR_SHARE
+        _windows.add(self)
+
+    def _has_space_for(self, task: Task) -> bool:
+        if len(self._tasks) >= FILES_MAX or self._bytes + task.size > BYTES_MAX:
+            return False
+        return sum(len(window._tasks) for window in _windows.copy()) < self._process_max
 
     def _advance(self) -> None:
-        """An interruption leaves the task in the window, so that cancel() finds it."""
+        """An interruption leaves the task in the window, so that close() finds it."""
         task = self._tasks[0]
         try:
             next(task.steps)
@@ -71,7 +83,7 @@ class _Window:
             self._tasks.rotate(-1)
 
     def add(self, task: Task) -> None:
-        while self._tasks and (len(self._tasks) >= FILES_MAX or self._bytes + task.size > BYTES_MAX):
+        while self._tasks and not self._has_space_for(task):
             self._advance()
         self._tasks.appendleft(task)
         self._bytes += task.size
@@ -90,7 +102,9 @@ class _Window:
                 if _is_outage(error):
                     return
 
-    def cancel(self) -> None:
+    def close(self) -> None:
+        """Cancels the remaining tasks."""
+        _windows.discard(self)
         for task in self._tasks:
             task.steps.close()
 
@@ -108,4 +122,4 @@ def overlap(tasks: Sequence[Task], *, folders_last: bool = False) -> None:
             window.settle()
         raise
     finally:
-        window.cancel()
+        window.close()

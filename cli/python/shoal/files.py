@@ -223,8 +223,7 @@ class Files:
     def _has_folder(self, name: str) -> Steps[bool]:
         options = _convert.options(_abi.ListOptions, folders=True, page_size=1)
         try:
-            with self._handle.request("shoal_list", _convert.text(name), options) as op:
-                yield
+            with (yield from self._handle.send("shoal_list", _convert.text(name), options)) as op:
                 return op.next("shoal_file_next", _abi.File, copy_info) is not None
         except NotFoundError:
             return False
@@ -257,8 +256,7 @@ class Files:
 
     def _remove(self, name: str, change: _abi.ChangeOptions, *, missing_ok: bool = False) -> Steps[None]:
         try:
-            with self._handle.request("shoal_remove", _convert.text(name), change) as op:
-                yield
+            with (yield from self._handle.send("shoal_remove", _convert.text(name), change)) as op:
                 op.finish()
         except NotFoundError:
             if not missing_ok:
@@ -291,7 +289,6 @@ class Files:
     def _change(
         self, function: str, change: _abi.ChangeOptions, *arguments: object, timeout: float | None = None
     ) -> Steps[FileInfo]:
-        with self._handle.request(function, *arguments, change, timeout=timeout) as op:
-            yield
+        with (yield from self._handle.send(function, *arguments, change, timeout=timeout)) as op:
             with reporting_existence(change.if_absent):
                 return take_info(op)

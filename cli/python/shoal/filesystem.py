@@ -93,18 +93,10 @@ def _planning() -> Iterator[dict[str, Entry]]:
         _listed.reset(token)
 
 
-def _report_size(callback: Any, size: int | None) -> None:
-    if size is not None:
-        callback.set_size(size)
-        callback.absolute_update(size)
-
-
-def _reported(callback: Any, source: Any, target: Any, steps: Steps[int | None]) -> Steps[None]:
-    """The steps return the size of a file, or None for a folder."""
-    size = yield from steps
-    callback.relative_update()
+def _reported(callback: Any, source: Any, target: Any, transfer: Callable[[Any], Steps[None]]) -> Steps[None]:
     with callback.branched(source, target) as child:
-        _report_size(child, size)
+        yield from transfer(child)
+    callback.relative_update()
 
 
 def _task_or_thread() -> object:
@@ -213,8 +205,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     def _head(self, name: str) -> Steps[FileInfo]:
         """Unlike stat(), it does not count the replicas of each chunk."""
-        with self.client._handle.request("shoal_head", _convert.text(name), None) as op:
-            yield
+        with (yield from self.client._handle.send("shoal_head", _convert.text(name), None)) as op:
             if (info := take_info(op)).is_marker:
                 raise NotFoundError(f"{name}: no such file")
             return info
@@ -495,8 +486,11 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         if not isinstance(path, dict):
             super().pipe(path, value, **options)
             return
-        pairs = ((self._strip_protocol(name), _convert.data(content)) for name, content in path.items())
-        overlap([Task(name, len(content), self._write(name, content, **options)) for name, content in pairs])
+        tasks = []
+        for name, content in path.items():
+            size = len(content) if isinstance(content, str) else memoryview(content).nbytes
+            tasks.append(Task(self._strip_protocol(name), size, self._write(name, content, **options)))
+        overlap(tasks)
 
     def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **_: Any) -> None:
         complete(self._write(path, value, mode))
@@ -525,7 +519,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             pairs = select_uploads(self.client._handle, lpath, pairs)
         tasks = []
         for local, name in pairs:
-            steps = _reported(callback, local, name, self._store(local, name, **options))
+            steps = _reported(callback, local, name, partial(self._store, local, name, **options))
             tasks.append(Task(self._strip_protocol(name), _local.size_of(local), steps))
         callback.set_size(len(tasks))
         overlap(tasks)
@@ -543,17 +537,18 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         if planned is not None:
             planned.append((lpath, rpath))
         else:
-            _report_size(callback, complete(self._store(lpath, rpath, mode)))
+            complete(self._store(lpath, rpath, callback, mode))
 
-    def _store(self, lpath: str, rpath: str, mode: str = "overwrite", **_: Any) -> Steps[int | None]:
+    def _store(self, lpath: str, rpath: str, callback: Any, mode: str = "overwrite", **_: Any) -> Steps[None]:
         if os.path.isdir(lpath):
             yield from self._put_directory(lpath, self._strip_protocol(rpath))
-            return None
-        if (error := sys.exception()) and is_cleanup(error):  # only a cache uploads when a block fails
+        elif (error := sys.exception()) and is_cleanup(error):  # only a cache uploads when a block fails
             Path(lpath).unlink(missing_ok=True)  # It would serve its partial file.
             warn_of_interruption(self._file_name(rpath), error)
-            return None
-        return (yield from self._upload(lpath, self._file_name(rpath), if_absent=mode == "create"))
+        else:
+            callback.set_size(os.path.getsize(lpath))
+            size = yield from self._upload(lpath, self._file_name(rpath), if_absent=mode == "create")
+            callback.absolute_update(size)
 
     def _put_directory(self, lpath: str, name: str) -> Steps[None]:
         if "/" in name and _local.is_private(_local.attributes_of(lpath)):
@@ -595,7 +590,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         tasks = []
         for local, name in pairs:
             entry = listed.get(self._strip_protocol(name))
-            steps = _reported(callback, name, local, self._fetch(name, local, entry, **options))
+            steps = _reported(callback, name, local, partial(self._fetch, name, local, entry, **options))
             path = os.path.abspath(local) if isinstance(local, str | os.PathLike) else ""
             tasks.append(Task(path, entry["size"] if entry else UNKNOWN_SIZE, steps))
         callback.set_size(len(tasks))
@@ -618,22 +613,26 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         elif not is_path or options.get("outfile"):
             super().get_file(rpath, lpath, callback=callback, **options)
         else:
-            _report_size(callback, complete(self._fetch(rpath, lpath, None)))
+            complete(self._fetch(rpath, lpath, None, callback))
 
     def _fetch(
-        self, rpath: str, lpath: Any, entry: Entry | None, in_tree: bool = False, **options: Any
-    ) -> Steps[int | None]:
+        self, rpath: str, lpath: Any, entry: Entry | None, callback: Any, in_tree: bool = False, **options: Any
+    ) -> Steps[None]:
         if not isinstance(lpath, str | os.PathLike) or options.get("outfile"):
-            self.get_file(rpath, lpath, **options)
-            return None
+            self.get_file(rpath, lpath, callback, **options)
+            return
         kind = entry["type"] if entry else (yield from self._type(rpath))
         if kind == "directory":
             yield from self.client._restore_folder(f"{self._strip_protocol(rpath)}/", lpath)
-            return None
+            return
+        name = self._file_name(rpath)
         if in_tree:
-            return (yield from self.client._restore_file(self._file_name(rpath), Path(lpath)))
-        os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
-        return (yield from self.client._download(self._file_name(rpath), lpath, None, timeout=None, raw=False)).size
+            size = yield from self.client._restore_file(name, Path(lpath))
+        else:
+            os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
+            size = (yield from self.client._download(name, lpath, None, timeout=None, raw=False)).size
+        callback.set_size(size)
+        callback.absolute_update(size)
 
     # Names
 
@@ -744,9 +743,13 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
         """A bucket itself stays; rmdir() removes it."""
-        names = self.expand_path(path, recursive=recursive, maxdepth=maxdepth)
+        with _planning() as listed:
+            names = self.expand_path(path, recursive=recursive, maxdepth=maxdepth)
         if "" in names:
             raise InvalidError("the root cannot be removed; name a bucket")
+        folders = [name for name in names if name in listed and listed[name]["type"] == "directory"]
+        if folders and not recursive:
+            raise _os_error(errno.EISDIR, folders[-1])
         overlap([Task(name, 0, self._remove(name, recursive)) for name in names], folders_last=True)
 
     def _remove(self, name: str, recursive: bool) -> Steps[None]:

@@ -103,8 +103,7 @@ class Trees(Files):
 
     def _restore_folder(self, name: str, path: _convert.FilePath) -> Steps[None]:
         try:
-            with self._handle.request("shoal_head", _convert.text(name), None) as op:
-                yield
+            with (yield from self._handle.send("shoal_head", _convert.text(name), None)) as op:
                 permissions = op.take("shoal_file_info", _abi.File, lambda file: [_local.permissions_of(file)])[0]
         except (NotFoundError, InvalidError):  # only its files imply it, or it is a bucket
             permissions = None
