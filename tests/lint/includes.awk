@@ -143,7 +143,7 @@ BEGIN {
     allow("tests/windows/include", "")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
-    allow("tests/bench", "node/uv simnet cli/gateways/s3")
+    allow("tests/bench", "node/uv simnet cli/lib cli/gateways/s3")
     may["node/store", "node/system"] = 1 # last, so that the logic above the store does not inherit it
 
     foreign("^uv\\.h$", "node/system node/uv cli/lib cli/sync/twoway cli/sync/watch cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/etcd/grpc cli/gateways/etcd cli/cmd/serve tests/unit tests/port tests/e2e tests/bench")
