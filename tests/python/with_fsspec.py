@@ -107,7 +107,7 @@ class TestShoal(Fixtures):
     def test_cat_of_many_files_reports_each_error(self, fs, fs_path):
         present, missing = f"{fs_path}/present", f"{fs_path}/missing"
         fs.pipe(present, b"content")
-        assert fs.cat([present, missing], on_error="omit", start=1, end=-1) == {present: b"onten"}
+        assert fs.cat([present, missing], on_error="omit", start=1, end=-1, max_gap=None) == {present: b"onten"}
         assert isinstance(fs.cat([present, missing], on_error="return")[missing], FileNotFoundError)
         with pytest.raises(FileNotFoundError):
             fs.cat([present, missing])

@@ -476,9 +476,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         if not isinstance(found, dict):
             return self.cat_file(found, **options)
         start, end = options.pop("start", None), options.pop("end", None)
-        contents = self.cat_ranges(
-            list(found), start, end, None, "raise" if on_error == "raise" else "return", **options
-        )
+        options["on_error"] = "raise" if on_error == "raise" else "return"
+        contents = self.cat_ranges(list(found), start, end, **options)
         pairs = zip(found, contents, strict=True)
         return {name: content for name, content in pairs if on_error == "return" or isinstance(content, bytes)}
 
