@@ -60,6 +60,7 @@ int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_c
 
 struct net_addresses {
     uint32_t count;
+    bool has_mapped; /* The first is not the machine's: its router forwards it, at the operator's request. */
     char addrs[NET_ADDRESSES_MAX][NET_ADDRESS_SIZE]; /* "host:port"; unused bytes are zero */
 };
 /*
