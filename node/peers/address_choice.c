@@ -4,9 +4,11 @@
  * Every second attempt uses the first address, and the others take turns. While no majority is reachable, the other
  * members' addresses are tried too, because a router that has lost its DHCP leases may have swapped them.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "crypto/majority.h"
+#include "node/base/address_text.h"
 #include "node/peers/internal.h"
 
 /*
@@ -144,6 +146,21 @@ bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
         }
     }
     return false;
+}
+
+/* The router from which the peer dials may forward the port that the peer announces. */
+bool address_at_source(const struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
+    const struct link *in = peer->in[LANE_CONTROL];
+    const char *port = strrchr(peer->at->is.announced.addr, ':');
+    if (!in || in->path != PATH_DIRECT || !port) {
+        return false;
+    }
+    const char *source = net_peer_name(in->conn);
+    if (!address_is_numeric(source) || address_is_loopback(source)) {
+        return false;
+    }
+    (void)snprintf(out, MEMBER_ADDR_SIZE, "%.*s%s", (int)(strrchr(source, ':') - source), source, port);
+    return strcmp(out, peer->at->is.addrs[0]) != 0 && !is_taken(peer, out);
 }
 
 bool address_choose(struct peer *peer, enum lane lane) {

@@ -73,6 +73,8 @@ static int listen_for_peers(struct node *n, const struct member *self) {
 
     if (n->watched) {
         find_address(n, bound, self);
+    } else {
+        own_address_start_named(&n->address, n->peers);
     }
     return 0;
 }

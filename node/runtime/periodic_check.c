@@ -60,17 +60,9 @@ static void count_copies(void *ctx, struct monitor_copies *out) {
 }
 
 static void check_address(struct node *n) {
-    if (!n->watched) {
-        return;
-    }
     const char *addr = own_address_check(&n->address, n->own.addr);
     if (!addr) {
         return;
-    }
-    if (own_address_is_known(&n->address, n->own.addr)) {
-        log_event(n->params.log, LOG_NODE, NULL, "no member has reached this node at %s; trying %s", n->own.addr, addr);
-    } else {
-        log_event(n->params.log, LOG_NODE, NULL, "this machine's address changed to %s (was %s)", addr, n->own.addr);
     }
     memset(n->own.addr, 0, sizeof(n->own.addr));
     memcpy(n->own.addr, addr, strlen(addr));

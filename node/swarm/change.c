@@ -43,7 +43,7 @@ struct change {
     bool replied; /* the client has its response, and the change only waits for its last callback */
     bool current; /* this node has the table that the root group returned, or a newer one */
     uint32_t attempts, censuses, waits;
-    uint32_t reported_dependants;    /* members that can dial no other relay than the target */
+    struct facts facts;              /* for a change that takes a member away */
     struct timer timer;              /* for the next census, or the next read of the table */
     struct member row;               /* the target's row, on which the decision is based */
     struct member_settings settings; /* for CLIENT_SET */
@@ -92,6 +92,7 @@ static void change_free(struct waiter *waiter) {
     struct change *c = (struct change *)waiter;
     timer_stop(c->roster->params.timers, &c->timer);
     LIST_REMOVE(waiter, link);
+    facts_release(&c->facts);
     free(c);
 }
 
@@ -540,7 +541,8 @@ static uint32_t count_relay_dependants(const struct change *c) {
         return 0;
     }
     const uint32_t listed = nat_dependants(c->roster, domain_of(c));
-    return MAX(listed, c->reported_dependants);
+    const uint32_t reported = nat_reported_dependants(c->roster, &c->facts, domain_of(c));
+    return MAX(listed, reported);
 }
 
 /* Decides on a change of the member's state. Repeating a completed change succeeds. */
@@ -575,7 +577,7 @@ static void decide(struct change *c) {
     const uint32_t dependants = count_relay_dependants(c);
     if (dependants > 0) {
         char remedy[PHRASE_SIZE] = "";
-        nat_advise(c->roster, remedy);
+        nat_advise(c->roster, &c->facts, remedy);
         finish(c, ERR_REFUSED, "%s is the only relay, and %" PRIu32 " nodes cannot reach each other without it; %s",
                c->subject, dependants, remedy);
         return;
@@ -626,7 +628,8 @@ static void read_table(struct change *c) {
 
 static void facts_received(void *ctx, struct facts *facts) {
     struct change *c = ctx;
-    c->reported_dependants = nat_reported_dependants(c->roster, facts, domain_of(c));
+    c->facts = *facts;
+    *facts = (struct facts){0};
     if (c->roster->state == ROSTER_RUNNING) {
         read_table(c);
     }

@@ -74,7 +74,8 @@
     X(RETIRED, "`node` is a voter of `value` groups whose replicas it has retired after lost writes")               \
     X(OUTSIDER, "as OTHER_HISTORY, but `other` is gone, or 0 for an unknown node; it connects from `text`")         \
     X(OUTDATED, "`node` runs a program that is too old for the responding node")                                    \
-    X(YIELDING, "old versions may free `value` bytes of `node` beyond USABLE, and `other` beyond METADATA_SPACE")
+    X(YIELDING, "old versions may free `value` bytes of `node` beyond USABLE, and `other` beyond METADATA_SPACE")   \
+    X(UNDIALLED, "`node` cannot open a connection to member `other`, which runs and has an address")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

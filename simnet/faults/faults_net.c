@@ -9,6 +9,7 @@
 #define FAULT_GARBLING 200000 /* Chance, in millionths, that a lossy link also flips bits. */
 #define FAULT_FLAP_US (700 * SIM_MS)
 #define FAULT_MOVED_MAX 64
+#define FAULT_ONLY_OUTER 750000 /* Chance that a host in a home stays, and its router moves. */
 
 /* ---- partitions -------------------------------------------------------------------------------------------------- */
 
@@ -233,18 +234,21 @@ void begin_forget(struct plan_fault *f) {
     f->until_us = 0;
 }
 
-/* Puts a host behind NAT and silently drops its connections. */
+/* Closes a host's port. A new router drops its connections too, and a firewall does not. */
 void begin_nat(struct plan_fault *f) {
-    struct sim_host *h = plan_host(f->plan, f->host);
-    uint32_t router = 1 + (uint32_t)prng_below(&f->prng, NAT_ROUTERS);
-    sim_host_set_router(h, router);
-    (void)sim_host_forget(h, PRNG_MILLION);
-    plan_describe(f, "node %" PRIu32 " is behind router %" PRIu32, f->host, router);
+    const uint32_t router = 1 + (uint32_t)prng_below(&f->prng, NAT_ROUTERS);
+    const bool keeps_sessions = prng_chance(&f->prng, PRNG_MILLION / 2);
+    nat_set_closed(f->plan->swarm, f->host, router);
+    if (!keeps_sessions) {
+        (void)sim_host_forget(plan_host(f->plan, f->host), PRNG_MILLION);
+    }
+    plan_describe(f, "node %" PRIu32 " is behind router %" PRIu32 "%s", f->host, router,
+                  keeps_sessions ? ", and keeps its sessions" : "");
 }
 
 void fault_end_nat(struct plan_fault *f) {
     if (!f->skipped) {
-        sim_host_set_router(plan_host(f->plan, f->host), swarm_node(f->plan->swarm, f->host)->router);
+        nat_set_closed(f->plan->swarm, f->host, 0);
     }
 }
 
@@ -267,6 +271,14 @@ static void readdress(struct plan_fault *f, uint32_t number, uint32_t place, uin
     plan_describe(f, ", node %" PRIu32 " is at %s", number, sim_host_addr(h));
 }
 
+static void readdress_router(struct plan_fault *f, uint32_t number) {
+    struct sim_host *h = plan_host(f->plan, number);
+    struct sim_home home = sim_host_home(h);
+    home.outer = f->plan->swarm->count + ++f->plan->places;
+    sim_host_set_home(h, home);
+    plan_describe(f, ", the router of node %" PRIu32 " has the address %" PRIu32, number, home.outer);
+}
+
 /* Moves one host or several, while they are down or running. Several hosts may swap their addresses. */
 void begin_readdress(struct plan_fault *f) {
     struct plan *p = f->plan;
@@ -283,6 +295,10 @@ void begin_readdress(struct plan_fault *f) {
         if (down) {
             plan_crash(f, number, SIM_CRASH_POWER, plan_lasting(f));
         }
+        if (sim_host_home(plan_host(p, number)).outer != 0 && prng_chance(&f->prng, FAULT_ONLY_OUTER)) {
+            readdress_router(f, number);
+            continue;
+        }
         places[count] = sim_host_place(plan_host(p, number));
         moved[count++] = number;
         readdress(f, number, p->swarm->count + ++p->places, port);
@@ -290,7 +306,7 @@ void begin_readdress(struct plan_fault *f) {
     for (uint32_t i = 0; exchange && count > 1 && i < count; i++) {
         readdress(f, moved[i], places[(i + 1) % count], port);
     }
-    if (count == 0) {
+    if (f->text[0] == '\0') {
         plan_describe(f, "no node may move");
     }
     f->until_us = 0;

@@ -250,7 +250,7 @@ static bool reaches_one(struct stage *t, uint32_t number) {
         const struct member *it = o->ready && other != number ? members_find(node_members(o->node), n->number) : NULL;
         const struct member *row = it ? members_find(node_members(n->node), o->number) : NULL;
         gone = gone || (it && it->state == MEMBER_GONE);
-        known += row && strcmp(row->addr, sim_host_addr(o->host)) == 0;
+        known += row && sim_host_has_addr(o->host, row->addr);
     }
     return gone && known < 2;
 }

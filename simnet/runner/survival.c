@@ -6,12 +6,16 @@
 #include "crypto/errors.h"
 #include "simnet/swarm/doomed.h"
 #include "simnet/swarm/holdings.h"
+#include "simnet/swarm/nat.h"
 
 #define SURVIVAL_STREAM 56
 #define ROUNDS_MAX 3
 #define DETECTION_US (10 * SIM_SECOND)
 #define SCRUB_SECONDS_MAX 300
-#define PROBE_SIZE 50000 /* It needs a chunk. */
+#define CLOSES_PORTS (PRNG_MILLION / 3)
+#define USES_OK_TO_STOP (PRNG_MILLION / 3)
+#define CLOSED_US (3 * SIM_SECOND) /* A node may rely on a connection that is a little younger. */
+#define PROBE_SIZE 50000           /* It needs a chunk. */
 
 /* Returns a random running host whose member is not in the mask, or 0. */
 static uint32_t draw_host(struct stage *t, struct prng *prng, uint64_t excluded) {
@@ -98,11 +102,52 @@ static bool scrub_corruptions(struct stage *t, struct user_result *response) {
     return true;
 }
 
+/* One host that is not behind a router stays open. Returns whether it has closed any port. */
+static bool close_ports(struct stage *t, struct prng *prng) {
+    const uint32_t open = draw_host(t, prng, 0);
+    const uint64_t drawn = prng_u64(prng) | prng_u64(prng);
+    bool has_closed = false;
+    if (t->swarm.no_detours || swarm_node(&t->swarm, open)->router != 0 ||
+        sim_host_hidden(sim_host(t->swarm.sim, open))) {
+        return false;
+    }
+    for (uint32_t host = stage_next(t, 0); host != 0 && host < 64; host = stage_next(t, host)) {
+        if (host != open && (drawn >> host & 1)) {
+            sim_note(t->swarm.sim, "the port of node %" PRIu32 " closes", host);
+            nat_set_closed(&t->swarm, host, NAT_ROUTERS + host);
+            has_closed = true;
+        }
+    }
+    return has_closed;
+}
+
+/* Returns false if the run has failed. */
+static bool stop_if_allowed(struct stage *t, struct prng *prng, struct user_result *response) {
+    const uint32_t host = draw_host(t, prng, 0), target = draw_host(t, prng, 0);
+    struct user_request q = {
+        .kind = USER_MEMBER, .action = CLIENT_MAY_STOP, .member = swarm_node(&t->swarm, target)->number};
+    if (!stage_request(t, host, &q, response)) {
+        return false;
+    }
+    if (response->status != 0) {
+        return true;
+    }
+    sim_note(t->swarm.sim, "ok-to-stop allows node %" PRIu32, target);
+    sim_host_crash(sim_host(t->swarm.sim, target), SIM_CRASH_PROCESS);
+    return serves_all(t, prng, response) && stage_run_until(t, DETECTION_US, NULL, NULL);
+}
+
 bool survival_check(struct stage *t, struct user_result *response) {
     struct prng prng;
     prng_init(&prng, t->swarm.seed, PRNG_SCENARIO, SURVIVAL_STREAM);
     t->checking = RUN_TOLERANCE;
     if (!scrub_corruptions(t, response)) {
+        return false;
+    }
+    if (prng_chance(&prng, CLOSES_PORTS) && close_ports(t, &prng) && !stage_run_until(t, CLOSED_US, NULL, NULL)) {
+        return false;
+    }
+    if (prng_chance(&prng, USES_OK_TO_STOP) && !stop_if_allowed(t, &prng, response)) {
         return false;
     }
     for (int round = 0; round < ROUNDS_MAX; round++) {

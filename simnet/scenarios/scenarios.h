@@ -141,6 +141,12 @@
     X(readdressed_lately, "readdressed-lately", "I12, a node learns new addresses just before it crashes")             \
     X(readdressed_announced, "readdressed-announced",                                                                  \
       "I12, a node must remember an address that the member table lacks")                                              \
+    X(homes_forward_later, "homes-forward-later", "I12, a node learns the address of a port that is forwarded later")  \
+    X(homes_further_address, "homes-further-address", "a new node reaches its inviter only at a further address")      \
+    X(homes_nights, "homes-nights", "I12, the routers of three homes get new addresses in turn")                       \
+    X(homes_port_closes, "homes-port-closes", "I22, a port closes while its sessions stay open")                       \
+    X(homes_relay_lost, "homes-relay-lost", "I12, another home takes over from the only open one")                     \
+    X(homes_drawn, "homes-drawn", "I22, homes survive each loss that the status or ok-to-stop allows")                 \
     X(join_unreachable, "join-unreachable", "I12, a joining node cannot be dialled at its advertised address")         \
     X(join_called_back_again, "join-called-back-again",                                                                \
       "a node that accepts no connections retries its join after a crash")                                             \

@@ -190,7 +190,7 @@ static bool is_located(const struct swarm_node *by, const struct swarm_node *n) 
     struct peers_connection way;
     bool known = peers_connection_to(node_peers(by->node), n->number, &way), found = false;
     for (size_t i = 0; known && i < PEERS_ADDRS; i++) {
-        found = found || strcmp(way.is->addrs[i], sim_host_addr(n->host)) == 0;
+        found = found || sim_host_has_addr(n->host, way.is->addrs[i]);
     }
     return found;
 }

@@ -8,6 +8,8 @@
 
 /* Puts hosts behind routers, by the options or at random. Call it after programs_init. */
 void nat_init(struct swarm *w, const struct swarm_options *options);
+/* Puts the host behind that router, which forwards no port. Its sessions stay open. Router 0 ends this. */
+void nat_set_closed(struct swarm *w, uint32_t host, uint32_t router);
 /* Whether the swarm may depend on this host as its only relay, so that no fault may take it away permanently. */
 bool nat_needs(const struct swarm *w, uint32_t host);
 

@@ -69,6 +69,7 @@ struct swarm_node {
     const char *advertise;               /* Its --advertise option, or NULL. */
     const struct enrol_config *enrol;    /* Its --peers, --expect and swarm secret, or NULL. */
     uint32_t router;                     /* The host's NAT router when no fault applies, or 0. */
+    bool is_forwarded;                   /* Likewise, whether that router forwards its port. */
     bool newcomer;                       /* It joins under faults, so it may exit if the join fails. */
     enum member_role role;               /* Its --role option. */
     const char *machine, *zone;          /* Its --host and --zone options; NULL to assign them in turn. */

@@ -101,7 +101,7 @@ static struct sim_client *dial(struct sim *s, const struct client_endpoint *e, c
     }
     for (uint32_t number = 1; number <= sim_hosts(s); number++) {
         struct sim_host *h = sim_host(s, number);
-        if (strcmp(sim_host_addr(h), e->address) == 0 && !sim_host_hidden(h)) {
+        if (sim_host_has_addr(h, e->address) && !sim_host_hidden(h)) {
             return sim_client_dial(h, (uint16_t)strtoul(strrchr(e->address, ':') + 1, NULL, 10), events);
         }
     }

@@ -30,21 +30,10 @@ static const struct sim_link *stream_link(const struct stream *st, const struct 
     return st->port != 0 ? &st->sim->hosts[st->ends[1].host - 1].client_link : NULL;
 }
 
-/* A connection joins two addresses, so it carries nothing once either host has changed its address. */
-static bool has_moved(const struct stream *st) {
-    for (int i = 0; i < 2; i++) {
-        uint32_t place = st->sim->hosts[st->ends[i].host - 1].place;
-        if (place == 0 || place != st->places[i]) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool stream_blocked(const struct stream *st, const struct net_conn *from) {
     const struct net_conn *to = from == &st->ends[0] ? &st->ends[1] : &st->ends[0];
     const struct path *p = stream_path(st, from);
-    return p && (p->blocked || !st->sim->hosts[to->host - 1].powered || st->forgotten || has_moved(st));
+    return p && (p->blocked || !st->sim->hosts[to->host - 1].powered || st->forgotten || stream_has_moved(st));
 }
 
 uint64_t stream_clogged_until(const struct stream *st, const struct net_conn *from) {

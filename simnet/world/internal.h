@@ -103,7 +103,8 @@ struct sim_host {
     bool up;
     bool hidden;
     uint32_t router; /* See sim_host_set_router. */
-    bool powered;    /* While the host is down but powered, its kernel refuses connections. */
+    struct sim_home home;
+    bool powered; /* While the host is down but powered, its kernel refuses connections. */
     uint64_t paused_until_us;
     uint32_t slowness;      /* CPU slowdown factor. At 1, events take no time. */
     uint64_t busy_until_us; /* The CPU is busy with earlier events until then. */

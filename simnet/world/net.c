@@ -1,4 +1,4 @@
-/* The net port: listening, connecting, addresses, and the life cycle of each end of a connection. */
+/* The net port: listening, connecting, and the life cycle of each end of a connection. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -193,7 +193,7 @@ static void handshake_accept(struct stream *st) {
     } else {
         struct sim_host *from = &s->hosts[dialler->host - 1];
         from->next_port = from->next_port == SIM_PORT_MAX ? 40000 : from->next_port + 1;
-        snprintf(acceptor->name, sizeof(acceptor->name), "node%u:%u", (unsigned)from->place, (unsigned)from->next_port);
+        stream_name_source(st, from->next_port, acceptor->name);
     }
     end_attach(acceptor, h->net, END_OPEN);
     st->accepting = true;
@@ -273,7 +273,7 @@ uint32_t sim_host_forget(struct sim_host *h, uint32_t millionths) {
     return count;
 }
 
-/* ---- addresses --------------------------------------------------------------------------------------------------- */
+/* ---- the port ---------------------------------------------------------------------------------------------------- */
 
 /* Parses "host:port". Returns ERR_INVALID if it is malformed. */
 static int parse_addr(const char *addr, char *host, size_t host_size, uint32_t *ret_port) {
@@ -297,75 +297,6 @@ static int parse_addr(const char *addr, char *host, size_t host_size, uint32_t *
     return 0;
 }
 
-/* Returns N for a name such as "nodeN", or 0 for any other name. */
-static uint32_t place_by_name(const char *name, const char *prefix) {
-    char expected[SIM_ADDR_SIZE];
-    if (strncmp(name, prefix, strlen(prefix)) != 0) {
-        return 0;
-    }
-    unsigned long place = strtoul(name + strlen(prefix), NULL, 10);
-    if (place < 1 || place > UINT32_MAX) {
-        return 0;
-    }
-    snprintf(expected, sizeof(expected), "%s%lu", prefix, place);
-    return strcmp(expected, name) == 0 ? (uint32_t)place : 0;
-}
-
-/* Returns the number of the host with this address, or 0. */
-static uint32_t host_at(const struct sim *s, uint32_t place) {
-    for (uint32_t i = 0; place != 0 && i < s->host_count; i++) {
-        if (s->hosts[i].place == place) {
-            return s->hosts[i].number;
-        }
-    }
-    return 0;
-}
-
-uint32_t sim_host_place(const struct sim_host *h) {
-    return h->place;
-}
-
-void sim_host_hide(struct sim_host *h) {
-    h->hidden = true;
-}
-
-bool sim_host_hidden(const struct sim_host *h) {
-    return h->hidden;
-}
-
-void sim_host_set_router(struct sim_host *h, uint32_t router) {
-    sim_record_event(h->sim, SIM_FAULT, h->number, router, "router", 6);
-    h->router = router;
-}
-
-uint32_t sim_host_router(const struct sim_host *h) {
-    return h->router;
-}
-
-void sim_host_set_vpn(struct sim_host *h, bool has_vpn) {
-    sim_record_event(h->sim, SIM_FAULT, h->number, has_vpn, "vpn", 3);
-    h->has_vpn = has_vpn;
-}
-
-static bool admits(const struct sim_host *to, const struct sim_host *from, bool is_in_vpn) {
-    if (is_in_vpn) {
-        return !to->hidden && to->has_vpn && from->has_vpn;
-    }
-    return !to->hidden && (to->router == 0 || to->router == from->router);
-}
-
-void sim_host_readdress(struct sim_host *h, uint32_t place, uint16_t port) {
-    CHECK(place == h->place || host_at(h->sim, place) == 0);
-    CHECK(port == 0 || !h->up);
-    sim_record_event(h->sim, SIM_FAULT, h->number, (uint64_t)place << 16 | port, "readdress", 9);
-    h->place = place;
-    h->port = port != 0 ? port : h->port;
-    snprintf(h->addr, sizeof(h->addr), "node%u:%u", (unsigned)h->place, (unsigned)h->port);
-    sim_net_paths_changed(h->sim);
-}
-
-/* ---- the port ---------------------------------------------------------------------------------------------------- */
-
 int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_cb *accept, void *ctx, char *ret_addr,
                size_t ret_addr_size) {
     CHECK(n->host && accept);
@@ -387,30 +318,9 @@ int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_c
     n->accept[kind].ctx = ctx;
     n->peer_port = port == 0 ? SIM_PORT : (uint16_t)port;
     if (ret_addr) {
-        snprintf(ret_addr, ret_addr_size, "node%u:%u", (unsigned)n->host->place, (unsigned)n->peer_port);
+        sim_host_format_addr(n->host, n->peer_port, ret_addr, ret_addr_size);
     }
     return 0;
-}
-
-static int format_own(const struct net *n, bool is_in_vpn, char out[NET_ADDRESS_SIZE]) {
-    if (n->dead || !n->accept[NET_PEER].cb || n->host->place == 0) {
-        return ERR_NOT_FOUND;
-    }
-    snprintf(out, NET_ADDRESS_SIZE, "%s%u:%u", is_in_vpn ? "vpn" : "node", (unsigned)n->host->place,
-             (unsigned)n->peer_port);
-    return 0;
-}
-
-int net_addresses(struct net *n, struct net_addresses *out) {
-    *out = (struct net_addresses){.count = n->host->has_vpn ? 2 : 1};
-    for (uint32_t i = 0; i < out->count; i++) {
-        TRY(format_own(n, i > 0, out->addrs[i]));
-    }
-    return 0;
-}
-
-int net_local_address(const struct net_conn *c, char out[NET_ADDRESS_SIZE]) {
-    return format_own(c->net, c->stream->is_in_vpn, out);
 }
 
 int net_connect(struct net *n, const char *addr, struct net_conn **ret_conn) {
@@ -427,17 +337,13 @@ int net_connect(struct net *n, const char *addr, struct net_conn **ret_conn) {
     if (n->conn_count >= NET_CONNS_MAX) {
         return ERR_BUSY;
     }
-    const bool is_in_vpn = place_by_name(host, "vpn") != 0;
-    uint32_t place = place_by_name(host, is_in_vpn ? "vpn" : "node"), to = host_at(n->sim, place);
-    uint32_t instead = to == 0 ? 0 : sim_path(n->sim, n->host->number, to)->instead;
-    to = instead != 0 ? instead : to;
-    to = to != 0 && admits(&n->sim->hosts[to - 1], n->host, is_in_vpn) ? to : 0;
-    struct stream *st = stream_new(n, NET_PEER, to == 0 ? n->host->number : to, (uint16_t)port);
+    const struct sim_route route = sim_route_to(n->host, host);
+    struct stream *st = stream_new(n, NET_PEER, route.host == 0 ? n->host->number : route.host, (uint16_t)port);
     struct net_conn *c = &st->ends[0];
-    st->is_in_vpn = is_in_vpn;
+    stream_bind_route(st, route);
     snprintf(c->name, sizeof(c->name), "%s", addr);
-    if (to == 0) {
-        end_fail(c, ERR_UNREACHABLE, n->sim->now_us + (place == 0 ? SIM_UNKNOWN_NAME_US : SIM_CONNECT_US));
+    if (route.host == 0) {
+        end_fail(c, ERR_UNREACHABLE, n->sim->now_us + (route.is_unknown ? SIM_UNKNOWN_NAME_US : SIM_CONNECT_US));
     } else {
         handshake_send(st);
     }

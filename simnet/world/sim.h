@@ -178,6 +178,17 @@ bool sim_host_hidden(const struct sim_host *h);
  */
 void sim_host_set_router(struct sim_host *h, uint32_t router);
 uint32_t sim_host_router(const struct sim_host *h);
+/* The outside of a host's router. The router passes no connection from its own LAN to that address. */
+struct sim_home {
+    uint32_t outer;    /* N in "198.51.100.N", the source of the host's connections to other networks; 0: no home. */
+    bool is_forwarded; /* New connections to that address reach the host. Open ones do not depend on this. */
+    bool is_mapped;    /* The router reports that address to the node, as for --advertise router. */
+};
+/* The host must be behind a router. Its own address becomes "10.0.0.<place>". A new `outer` must be unused. */
+void sim_host_set_home(struct sim_host *h, struct sim_home home);
+struct sim_home sim_host_home(const struct sim_host *h);
+void sim_host_outer_addr(const struct sim_host *h, char out[SIM_ADDR_SIZE]);
+bool sim_host_has_addr(const struct sim_host *h, const char *addr); /* its own or its outer one */
 /* Gives the host a second address, "vpn<place>", at which the other hosts of the VPN reach it through any router. */
 void sim_host_set_vpn(struct sim_host *h, bool has_vpn);
 uint32_t sim_host_place(const struct sim_host *h); /* Initially the host's number. */

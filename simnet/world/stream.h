@@ -72,6 +72,7 @@ struct stream {
     uint16_t port;
     bool is_in_vpn;
     uint32_t places[2];  /* The hosts' addresses when the connection was made. */
+    uint32_t outers[2];  /* The same for their routers, or 0 if it passes none. */
     bool forgotten;      /* A router has dropped its state for this connection. */
     struct blob *shared; /* The memory of net_share, or NULL. */
     uint32_t tries;
@@ -108,6 +109,18 @@ uint64_t stream_delay(struct stream *st, const struct net_conn *from, size_t siz
 bool stream_blocked(const struct stream *st, const struct net_conn *from);
 /* Returns the time until which deliveries are held back, or 0. */
 uint64_t stream_clogged_until(const struct stream *st, const struct net_conn *from);
+
+/* ---- addresses.c ------------------------------------------------------------------------------------------------- */
+struct sim_route {
+    uint32_t host; /* 0: the packets are dropped. */
+    bool is_in_vpn, is_unknown;
+};
+struct sim_route sim_route_to(const struct sim_host *from, const char *name);
+void stream_bind_route(struct stream *st, struct sim_route route);
+/* A connection joins two addresses, so it carries nothing once either of them has changed. */
+bool stream_has_moved(const struct stream *st);
+void stream_name_source(const struct stream *st, uint16_t port, char out[SIM_ADDR_SIZE]); /* as its acceptor sees it */
+void sim_host_format_addr(const struct sim_host *h, uint16_t port, char *out, size_t size);
 
 /* ---- net.c ------------------------------------------------------------------------------------------------------- */
 /* Schedules the end's `closed` callback. The earliest call wins. An end that is closing gets status 0. */

@@ -75,16 +75,16 @@ static void add_host(struct ticket *ticket, const uint8_t id[32], const char *ad
     }
 }
 
-/* The holder may reach only another network of this machine, such as a VPN. One of these displaces a member. */
-static void add_other_addresses(const struct roster *r, struct ticket *ticket) {
-    const struct net_addresses *all = &r->params.address->all;
-    if (all->count > 1) {
+/* The holder may reach only another network of this machine, such as its LAN or a VPN. One of these displaces a member.
+ */
+static void add_other_addresses(const struct roster *r, const char *listed, struct ticket *ticket) {
+    const char *others[NET_ADDRESSES_MAX];
+    const unsigned count = own_address_list_others(r->params.address, listed, others);
+    if (count > 0) {
         ticket->host_count = MIN(ticket->host_count, TICKET_HOSTS_MAX - 1);
     }
-    for (uint32_t i = 0; i < all->count; i++) {
-        if (strcmp(all->addrs[i], r->own.addr) != 0) {
-            add_host(ticket, r->own.id, all->addrs[i]);
-        }
+    for (unsigned i = 0; i < count; i++) {
+        add_host(ticket, r->own.id, others[i]);
     }
 }
 
@@ -108,7 +108,9 @@ static void add_hosts(struct roster *r, struct ticket *ticket) {
         }
     }
     if (is_listed) {
-        add_other_addresses(r, ticket);
+        add_other_addresses(r, r->own.addr, ticket);
+    } else if (ticket->for_client) {
+        add_other_addresses(r, MEMBER_ADDR_NONE, ticket); /* A new node would need a relay, and a client does not. */
     }
 }
 
@@ -122,6 +124,7 @@ void roster_invite(struct roster *r, const struct invitation *invitation, roster
     memcpy(ticket->swarm, r->swarm.settings.swarm, sizeof(ticket->swarm));
     random_fill(r->params.random, ticket->id, sizeof(ticket->id));
     random_fill(r->params.random, ticket->secret, sizeof(ticket->secret));
+    ticket->for_client = invitation->grant != NULL;
     add_hosts(r, ticket);
     if (ticket->host_count == 0) {
         done(done_ctx, ERR_NOT_THERE, "");
@@ -136,7 +139,7 @@ void roster_invite(struct roster *r, const struct invitation *invitation, roster
     command.u.ticket.uses = MIN(invitation->uses, INVITE_USES_MAX);
     memcpy(command.u.ticket.creator, invitation->creator, sizeof(command.u.ticket.creator));
     if (invitation->grant) {
-        ticket->for_client = command.u.ticket.for_client = true;
+        command.u.ticket.for_client = true;
         command.u.ticket.grant = *invitation->grant;
     }
 

@@ -118,8 +118,44 @@ static bool has_sole_relays(const struct roster *r, const struct facts *facts, s
     return !has_other;
 }
 
+static bool is_undialled(const struct roster *r, const struct facts *facts, struct member_domain except,
+                         uint32_t node) {
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (fact->kind == FACT_UNDIALLED && fact->other == node && !members_in_domain(r->members, except, fact->node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct nat_relays nat_open_relays(const struct roster *r, const struct facts *facts, struct member_domain except) {
+    struct nat_relays relays = {0};
+    uint32_t undialled = 0, behind_nat = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (row->state == MEMBER_GONE || members_in_domain(r->members, except, row->node)) {
+            continue;
+        }
+        if (member_behind_nat(row)) {
+            behind_nat++;
+        } else if (is_undialled(r, facts, except, row->node)) {
+            undialled++;
+        } else if (relays.count < NAT_RELAYS_MAX && peers_alive(r->params.peers, row->node)) {
+            relays.nodes[relays.count++] = row->node;
+        }
+    }
+    if (undialled > 0 && undialled + behind_nat > 1) {
+        relays.dependants = undialled + behind_nat;
+    }
+    return relays;
+}
+
 uint32_t nat_reported_dependants(const struct roster *r, const struct facts *facts, struct member_domain about) {
-    const struct nat_relays relays = nat_common_relays(r, facts, about);
+    const struct nat_relays relays = nat_common_relays(r, facts, about), open = nat_open_relays(r, facts, about);
+    if (open.count == 0 && open.dependants > 0) {
+        return open.dependants;
+    }
     if (has_sole_relays(r, facts, about)) {
         return MAX(relays.dependants, 2); /* The other end of its session may not have reported. */
     }
@@ -135,8 +171,11 @@ uint32_t nat_reported_dependants(const struct roster *r, const struct facts *fac
 
 /* Returns the address at which the member waits in vain for some connections, or "". A firewall looks like NAT, and a
  * node that has detected either still announces its address. A relayed session shows that both ends are closed. */
-static const char *closed_address(const struct roster *r, const struct member *row) {
+static const char *closed_address(const struct roster *r, const struct facts *facts, const struct member *row) {
     struct peers_connection connection;
+    if (is_undialled(r, facts, (struct member_domain){0}, row->node)) {
+        return row->addr;
+    }
     if (row->node == r->swarm.self) {
         return member_behind_nat(row) || find_used_relay(r) != 0 ? r->own.addr : "";
     }
@@ -150,12 +189,12 @@ static const char *closed_address(const struct roster *r, const struct member *r
 }
 
 /* "TCP port 7440 on nodes 2 and 3", "TCP ports 7441 and 7442 on nodes 2 and 3". Returns false if there is none. */
-static bool name_closed_ports(const struct roster *r, char text[PHRASE_SIZE]) {
+static bool name_closed_ports(const struct roster *r, const struct facts *facts, char text[PHRASE_SIZE]) {
     struct node_list nodes = {0}, ports = {0};
     bool is_one_port = true;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
-        const char *colon = strrchr(closed_address(r, row), ':');
+        const char *colon = strrchr(closed_address(r, facts, row), ':');
         if (!colon) {
             continue;
         }
@@ -175,16 +214,16 @@ static bool name_closed_ports(const struct roster *r, char text[PHRASE_SIZE]) {
     return true;
 }
 
-void nat_add_closed_ports(const struct roster *r, struct facts *out) {
+void nat_add_closed_ports(const struct roster *r, struct facts *facts) {
     struct fact fact = {.kind = FACT_CLOSED_PORTS, .node = r->swarm.self};
     char ports[PHRASE_SIZE] = "";
-    if (name_closed_ports(r, ports)) {
+    if (name_closed_ports(r, facts, ports)) {
         fact_set_text(&fact, ports);
-        facts_add(out, &fact);
+        facts_add(facts, &fact);
     }
 }
 
-void nat_advise(const struct roster *r, char text[PHRASE_SIZE]) {
+void nat_advise(const struct roster *r, const struct facts *facts, char text[PHRASE_SIZE]) {
     char ports[PHRASE_SIZE] = "";
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
@@ -193,6 +232,6 @@ void nat_advise(const struct roster *r, char text[PHRASE_SIZE]) {
             return;
         }
     }
-    const bool are_known = name_closed_ports(r, ports);
+    const bool are_known = name_closed_ports(r, facts, ports);
     remedy_print(text, (struct remedy){.kind = REMEDY_OPEN_PORTS, .text = are_known ? ports : REMEDY_SOME_PORT});
 }

@@ -36,8 +36,19 @@ static bool has_joined(const struct member *member) {
     return member->state != MEMBER_GONE && member->state != MEMBER_JOINING;
 }
 
+/* How much an unreachable member is to blame for an outage. */
+enum blame { BLAME_MAY_RUN, BLAME_EXPECTED, BLAME_FULL };
+
+static enum blame blame_of(const struct roster *r, const struct member *member) {
+    if (peers_lacks_relay(r->params.peers, member->node)) {
+        return BLAME_MAY_RUN;
+    }
+    return member->state == MEMBER_OUT || member->role == MEMBER_PART_TIME ? BLAME_EXPECTED : BLAME_FULL;
+}
+
 struct roster_faults roster_faults(const struct roster *r, struct member_domain except) {
     struct roster_faults faults = {0};
+    enum blame most = BLAME_MAY_RUN;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *member = members_at(r->members, i);
         if (!has_joined(member) || members_in_domain(r->members, except, member->node)) {
@@ -50,9 +61,10 @@ struct roster_faults roster_faults(const struct roster *r, struct member_domain 
             continue;
         }
         faults.unreachable_count++;
-        const bool is_expected = member->state == MEMBER_OUT || member->role == MEMBER_PART_TIME;
-        if (faults.unreachable == 0 || !is_expected) {
+        const enum blame blame = blame_of(r, member);
+        if (faults.unreachable == 0 || blame == BLAME_FULL || blame > most) {
             faults.unreachable = member->node;
+            most = blame;
         }
     }
     return faults;
@@ -192,6 +204,23 @@ static void require_reported_relay(const struct roster *r, const struct facts *f
         const struct fact *fact = &facts->items[i];
         if (fact->kind == FACT_RELAY && fact->value <= MEMBERS_MAX) {
             require_one_relay(t, &(const uint32_t){(uint32_t)fact->value}, 1);
+        }
+    }
+}
+
+/* Without any open port, the swarm runs on old sessions, which the next fault may end. */
+static void require_open_relay(const struct roster *r, const struct facts *facts, struct tolerance *t) {
+    const struct nat_relays open = nat_open_relays(r, facts, (struct member_domain){0});
+    if (open.dependants == 0) {
+        return;
+    }
+    if (open.count > 0) {
+        require_one_relay(t, open.nodes, open.count);
+        return;
+    }
+    for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
+        if (t->runs[node]) {
+            require_one_relay(t, &node, 1);
         }
     }
 }
@@ -336,7 +365,7 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
                    about.kind == DOMAIN_HOST ? "hosts" : "zones");
     } else if (about.node == 0 && list_relays(r, relays) == 1) {
         phrase_add(text, "node %" PRIu32 " is the only relay: ", relays[0]);
-        nat_advise(r, text);
+        nat_advise(r, &(const struct facts){0}, text);
     } else {
         remedy_print(text, (struct remedy){.kind = REMEDY_AWAIT_PLACEMENT});
     }
@@ -398,6 +427,7 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
     count_present(r, facts, &t);
     const bool has_spare_replicas = t.spare > 0;
     require_reported_relay(r, facts, &t);
+    require_open_relay(r, facts, &t);
     (void)state(r, &t, text);
     add_text_fact(facts, (struct fact){.kind = FACT_TOLERANCE, .value = (uint64_t)MAX(t.spare, 0)}, text);
     add_host_tolerance(r, &t, facts);
@@ -414,7 +444,7 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
                      (struct remedy){.kind = REMEDY_RESCUE, .in_place = facts_find(facts, FACT_RESCUE, 0) != NULL});
     } else if (has_spare_replicas) {
         phrase_add(remedy, "some nodes depend on one relay: ");
-        nat_advise(r, remedy);
+        nat_advise(r, facts, remedy);
     } else if (stalled && (unreachable == 0 || facts_find(facts, FACT_STALLED, unreachable))) {
         phrase_add(remedy, "%s: ", stalled->text);
         remedy_print(remedy, remedy_of_stall(stalled->value, stalled->node));

@@ -1,0 +1,84 @@
+/* A firewall or a router keeps established sessions after a port has closed. Only a new connection shows whether a
+ * member could still serve as a relay (I22). */
+#include <string.h>
+
+#include "node/peers/internal.h"
+
+#define KNOWN_PER_MEMBER_MS 100 /* All members check the same few, so a large swarm keeps its results longer (I14). */
+#define CONNECT_MS 300          /* beyond two round trips */
+
+static void conclude(struct peer *peer, bool is_closed) {
+    peer->port.is_closed = is_closed;
+    peer->port.known_ms = clock_now_ms(peer->peers->params.clock);
+}
+
+void port_check_note_open(struct peer *peer) {
+    conclude(peer, false);
+}
+
+static int check_opened(struct link *link, const struct hello *hello, const uint8_t *key) {
+    struct peer *peer = peer_find(link->peers, link->node);
+    (void)hello;
+    if (memcmp(peer->dh, key, sizeof(peer->dh)) != 0) {
+        return ERR_AUTH;
+    }
+    conclude(peer, false);
+    link_close(link, NULL);
+    return 0;
+}
+
+/* Running out of descriptors or memory is no evidence. Nor is a check that a later connection has overtaken. */
+static void check_closed(struct link *link, int status) {
+    struct peer *peer = peer_find(link->peers, link->node);
+    CHECK(peer->port.check == link);
+    peer->port.check = NULL;
+    if (status != ERR_NO_FILES && status != ERR_NOMEM && peer->port.known_ms < link->began_ms) {
+        conclude(peer, true);
+    }
+}
+
+static const struct link_events check_events = {.opened = check_opened, .closed = check_closed};
+
+static void begin_check(struct peer *peer) {
+    struct peer_port *port = &peer->port;
+    port->is_overdue = false;
+    if (link_dial(peer->peers, peer->redial[LANE_CONTROL].addr, &check_events, &port->check) == 0) {
+        port->check->role = LINK_TRIAL;
+        port->check->node = peer->node;
+        memcpy(port->check->called, peer->dh, sizeof(peer->dh));
+    }
+}
+
+/* Most routers drop the dial silently. The first call after the deadline does not conclude that, because this process
+ * may have been stalled, and has not polled the socket since. */
+static void watch_deadline(struct peer *peer, uint64_t now) {
+    struct peer_port *port = &peer->port;
+    const uint64_t limit_ms = overload_timeout_ms(peer, CONNECT_MS + 2 * (uint64_t)peer->round_trip_ms);
+    if (port->check->state != LINK_CONNECTING || now < port->check->began_ms + limit_ms) {
+        return;
+    }
+    if (port->is_overdue && port->known_ms < port->check->began_ms) {
+        port->is_closed = true;
+    }
+    port->is_overdue = true;
+}
+
+bool peers_check_port(struct peers *p, uint32_t node) {
+    struct peer *peer = peer_find(p, node);
+    const struct link *control = peer_open_link(peer, LANE_CONTROL);
+    const uint64_t now = clock_now_ms(p->params.clock);
+    if (!control || control->path != PATH_DIRECT) {
+        return false;
+    }
+    struct peer_port *port = &peer->port;
+    if (now < port->known_ms + KNOWN_PER_MEMBER_MS * members_count(p->members)) {
+        return false;
+    }
+
+    if (port->check) {
+        watch_deadline(peer, now);
+    } else {
+        begin_check(peer);
+    }
+    return port->check && !(port->is_closed && port->is_overdue);
+}
