@@ -418,6 +418,42 @@ static void judge_removal(struct change *c, const struct census_sum *sum) {
 }
 
 /* The members of a domain may stop if every group continues to serve all its data without a pause. */
+static bool takes_away(const struct change *c) {
+    return c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
+}
+
+static void keep_facts(struct change *c, struct facts *facts) {
+    facts_release(&c->facts);
+    c->facts = *facts;
+    *facts = (struct facts){0};
+}
+
+/* Refuses a change that would take away the only relay of some nodes. */
+static bool check_relay(struct change *c) {
+    char remedy[PHRASE_SIZE] = "";
+    if (!takes_away(c) || (c->domain == DOMAIN_NODE && c->row.state != MEMBER_UP)) {
+        return true;
+    }
+    const uint32_t listed = nat_dependants(c->roster, domain_of(c));
+    const uint32_t reported = nat_reported_dependants(c->roster, &c->facts, domain_of(c));
+    if (listed == 0 && reported == 0) {
+        return true;
+    }
+    nat_advise(c->roster, &c->facts, remedy);
+    finish(c, ERR_REFUSED, "%s is the only relay, and %" PRIu32 " nodes cannot reach each other without it; %s",
+           c->subject, MAX(listed, reported), remedy);
+    return false;
+}
+
+/* The census may count on a member that has returned since the first facts, and only through a relay. */
+static void last_facts_received(void *ctx, struct facts *facts) {
+    struct change *c = ctx;
+    keep_facts(c, facts);
+    if (check_relay(c)) {
+        finish_plain(c, 0);
+    }
+}
+
 static void judge_stop(struct change *c, const struct census_sum *sum) {
     const bool may_repeat = c->censuses < CHANGE_CENSUSES_MAX;
 
@@ -437,7 +473,7 @@ static void judge_stop(struct change *c, const struct census_sum *sum) {
     } else if (sum->unled > 0 || sum->halting > 0) {
         refuse_halting(c, sum);
     } else {
-        finish_plain(c, 0);
+        roster_facts(c->roster, last_facts_received, c);
     }
 }
 
@@ -528,23 +564,6 @@ static void decide_replicas(struct change *c) {
     }
 }
 
-static bool takes_away(const struct change *c) {
-    return c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
-}
-
-/* Returns the number of nodes whose only relay the change would take away. */
-static uint32_t count_relay_dependants(const struct change *c) {
-    if (!takes_away(c)) {
-        return 0;
-    }
-    if (c->domain == DOMAIN_NODE && c->row.state != MEMBER_UP) {
-        return 0;
-    }
-    const uint32_t listed = nat_dependants(c->roster, domain_of(c));
-    const uint32_t reported = nat_reported_dependants(c->roster, &c->facts, domain_of(c));
-    return MAX(listed, reported);
-}
-
 /* Decides on a change of the member's state. Repeating a completed change succeeds. */
 static void decide_step(struct change *c) {
     const bool is_drained = c->action == CLIENT_DRAIN && c->row.state == MEMBER_GONE;
@@ -574,12 +593,7 @@ static void decide(struct change *c) {
     c->row = *row;
     name_subject(c);
 
-    const uint32_t dependants = count_relay_dependants(c);
-    if (dependants > 0) {
-        char remedy[PHRASE_SIZE] = "";
-        nat_advise(c->roster, &c->facts, remedy);
-        finish(c, ERR_REFUSED, "%s is the only relay, and %" PRIu32 " nodes cannot reach each other without it; %s",
-               c->subject, dependants, remedy);
+    if (!check_relay(c)) {
         return;
     }
 
@@ -628,8 +642,7 @@ static void read_table(struct change *c) {
 
 static void facts_received(void *ctx, struct facts *facts) {
     struct change *c = ctx;
-    c->facts = *facts;
-    *facts = (struct facts){0};
+    keep_facts(c, facts);
     if (c->roster->state == ROSTER_RUNNING) {
         read_table(c);
     }

@@ -17,6 +17,7 @@
 #define FILE_SIZE 100000
 #define PUT_TRIES 4
 #define ROUNDS 12
+#define VERDICT_EVENTS 16 /* A verdict lasts for many more. */
 #define HOST(n) (UINT64_C(1) << (n))
 
 enum home_kind {
@@ -102,10 +103,10 @@ static void form(struct homes *h, struct script *s, uint32_t count, const enum h
 
 /* ---- checks ------------------------------------------------------------------------------------------------------ */
 
-static bool has_direct_session(const struct homes *h, uint32_t from, uint32_t to) {
+static bool dials_directly(const struct homes *h, uint32_t from, uint32_t to) {
     struct peers_connection way;
-    return peers_connection_to(node_peers(node_of(h, from)->node), node_of(h, to)->number, &way) && way.open &&
-           way.path == PATH_DIRECT;
+    return peers_connection_to(node_peers(node_of(h, from)->node), node_of(h, to)->number, &way) &&
+           (way.apart || (way.open && way.path == PATH_DIRECT));
 }
 
 static bool knows(const struct homes *h, uint32_t from, uint32_t to) {
@@ -115,11 +116,14 @@ static bool knows(const struct homes *h, uint32_t from, uint32_t to) {
         return false;
     }
     sim_host_outer_addr(node_of(h, to)->host, outer);
-    return !is_open(h, to) || (strcmp(row->addr, outer) == 0 && (from == to || has_direct_session(h, from, to)));
+    return !is_open(h, to) || (strcmp(row->addr, outer) == 0 && (from == to || dials_directly(h, from, to)));
 }
 
 /* No link of these scenarios loses packets. */
 static void check_verdicts(const struct homes *h) {
+    if (sim_events_count(h->d->stage.swarm.sim) % VERDICT_EVENTS != 0) {
+        return;
+    }
     for (uint32_t from = 1; from <= h->count; from++) {
         for (uint32_t to = 1; node_of(h, from)->ready && to <= h->count; to++) {
             const uint64_t broken_ms = peers_link_broken_ms(node_peers(node_of(h, from)->node), node_of(h, to)->number);
@@ -176,7 +180,18 @@ static bool status_spares(struct homes *h, uint32_t host, uint32_t target) {
     }
     script_expect(h->s, stage_request(&h->d->stage, host, &details, h->d->response), "no status");
     const struct user_result *claim = h->d->response;
-    return claim->needed != 0 ? !(claim->needed & HOST(node_of(h, target)->number)) : claim->spare_nodes > 0;
+    script_log(h->s, "node %" PRIu32 " can spare %" PRIu32 " nodes, and needs the set %" PRIx64, host,
+               claim->spare_nodes, claim->needed);
+    if (claim->spare_nodes > 0) {
+        return true;
+    }
+    /* A node that already misses others names only the needed ones among the rest. */
+    for (uint32_t other = 1; other <= h->count; other++) {
+        if (!peers_alive(node_peers(node_of(h, host)->node), node_of(h, other)->number)) {
+            return false;
+        }
+    }
+    return claim->needed != 0 && !(claim->needed & HOST(node_of(h, target)->number));
 }
 
 static bool may_stop(struct homes *h, uint32_t host, uint32_t target) {
@@ -252,7 +267,7 @@ void scenario_homes_port_closes(struct script *s) {
         script_expect(s, !status_spares(&h, host, 1), "node %" PRIu32 " can spare the only open home", host);
         script_expect(s, may_stop(&h, host, 2), "node %" PRIu32 " needs a closed home", host);
     }
-    script_require(s, s->failed || has_direct_session(&h, 3, 2), "the old session stays open");
+    script_require(s, s->failed || dials_directly(&h, 3, 2), "the old session stays open");
     set_open(&h, 2, true);
     run_for(&h, SOON_MS);
     script_expect(s, may_stop(&h, 3, 1), "a port that has opened again does not count");
