@@ -4,8 +4,8 @@
 
 #include "simnet/runner/stage.h"
 
-/* Kills random nodes that the status calls dispensable, requires service from a survivor, and repeats that with the new
- * status. The nodes stay down. It needs a swarm without other faults. */
+/* May close ports. Kills random nodes that the status or ok-to-stop calls dispensable, requires service from a
+ * survivor, and repeats that with the new status. The nodes stay down. It needs a swarm without other faults. */
 bool survival_check(struct stage *t, struct user_result *response);
 
 #endif

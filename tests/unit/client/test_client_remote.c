@@ -1,4 +1,5 @@
 /* A remote client against a scripted node: it checks the node's key, and follows the list of members. */
+#include <stdio.h>
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -136,6 +137,63 @@ TEST(a_new_list_drops_removed_members_and_keeps_the_working_address) {
     assert_true(client_endpoints_revision(f.client) > 0);
     buf_release(&frame);
     release(&f);
+}
+
+/* Member 1 lists itself, and member 2 at that address unless it is NULL. Returns the client's addresses. */
+static const char *list_second(struct fixture *f, const char *address, char text[static 128]) {
+    const struct client_message access = {.kind = CLIENT_ACCESS,
+                                          .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
+    struct access_node nodes[2] = {{.addr = "one:1"}};
+    struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
+    struct buf frame;
+    memcpy(nodes[0].id, identity_of(1).public_key, IDENTITY_PUBLIC_SIZE);
+    memcpy(nodes[1].id, identity_of(2).public_key, IDENTITY_PUBLIC_SIZE);
+    snprintf(nodes[1].addr, sizeof(nodes[1].addr), "%s", address ? address : "");
+    buf_init(&frame, FRAME_MAX);
+    client_encode_rows(&access, nodes, address ? 2 : 1, &frame);
+    assert_int_equal(session_send(f->node, frame.bytes, frame.size, node_reserve, &f->to_client), 0);
+    buf_release(&frame);
+    deliver(f);
+
+    const uint32_t count = client_endpoints(f->client, endpoints);
+    text[0] = '\0';
+    for (uint32_t i = 1; i < count; i++) {
+        snprintf(text + strlen(text), 128 - strlen(text), "%.32s ", endpoints[i].address);
+    }
+    return text;
+}
+
+TEST(the_lan_address_of_a_member_stays_until_it_has_another_or_leaves) {
+    struct fixture f;
+    char text[128];
+    (void)state;
+    shake_hands(&f, 1);
+    assert_string_equal(list_second(&f, "192.168.1.2:1", text), "192.168.1.2:1 ");
+    assert_string_equal(list_second(&f, "198.51.100.2:1", text), "192.168.1.2:1 198.51.100.2:1 ");
+    assert_string_equal(list_second(&f, "198.51.100.3:1", text), "192.168.1.2:1 198.51.100.3:1 ");
+    assert_string_equal(list_second(&f, "192.168.1.3:1", text), "192.168.1.3:1 ");
+    assert_string_equal(list_second(&f, NULL, text), "");
+    release(&f);
+}
+
+TEST(a_lan_address_is_dialled_at_once_beside_a_public_one) {
+    const struct client_credentials credentials = {.identity = identity_of(9)};
+    const struct client_endpoint endpoints[] = {{.address = "198.51.100.1:1", .remote = true},
+                                                {.address = "192.168.1.2:1", .remote = true}};
+    const struct client_params params = {.endpoints = endpoints, .endpoint_count = 2, .credentials = &credentials};
+    struct client *client;
+    struct client_output out;
+    (void)state;
+    assert_int_equal(client_new(&params, &client), 0);
+    assert_non_null(client_call(client, NULL, &(const struct client_call_params){.verb = "connect"}));
+    client_step(client, &(const struct client_event){.kind = CLIENT_EVENT_WORK});
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(client_next_output(client, &out));
+        assert_int_equal(out.kind, CLIENT_OUTPUT_CONNECT);
+        assert_string_equal(out.endpoint->address, endpoints[i].address);
+        client_step(client, &(const struct client_event){.kind = CLIENT_EVENT_TICK});
+    }
+    client_free(client);
 }
 
 static void node_sends(struct fixture *f, const struct client_message *m) {
