@@ -151,6 +151,16 @@ static void expect_settled(struct homes *h, uint64_t ms, const char *after) {
     script_expect(h->s, fixture_run_until(h->d, ms, is_settled, h), "the homes do not find each other after %s", after);
 }
 
+static void expect_no_doubt(const struct homes *h) {
+    for (uint32_t from = 1; from <= h->count && !h->s->failed; from++) {
+        for (uint32_t to = 1; to <= h->count; to++) {
+            const bool doubts = peers_link_is_in_doubt(node_peers(node_of(h, from)->node), node_of(h, to)->number);
+            script_expect(h->s, !doubts || !is_open(h, from) || !is_open(h, to),
+                          "node %" PRIu32 " blames its new route to node %" PRIu32 " for the old one", from, to);
+        }
+    }
+}
+
 static bool has_failed(const void *homes) {
     const struct homes *h = homes;
     check_verdicts(h);
@@ -248,6 +258,7 @@ void scenario_homes_nights(struct script *s) {
             run_for(&h, SOON_MS / 2);
             script_expect(s, fixture_put(h.d, 1 + night % 3, "photo", FILE_SIZE) == 0, "a put fails after a change");
             expect_settled(&h, NOTICED_MS, "a new address");
+            expect_no_doubt(&h);
         }
         expect_any_loss_survived(&h);
         fixture_end(h.d);

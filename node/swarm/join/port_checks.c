@@ -22,6 +22,22 @@ static bool may_relay(const struct roster *r, const struct member *row) {
     return members_count(r->members) >= MEMBERS_WITH_RELAY && row->state != MEMBER_GONE && !member_behind_nat(row);
 }
 
+/* A large swarm depends on one relay only if nearly all its ports are closed. Its ordinary dials show the first of
+ * them, so it makes no others until then (I19). */
+static bool needs_checks(const struct roster *r) {
+    unsigned count = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        struct peers_connection connection;
+        if (peers_connection_to(r->params.peers, row->node, &connection) && connection.open &&
+            (connection.path != PATH_DIRECT || connection.has_closed_port)) {
+            return true;
+        }
+        count += may_relay(r, row) && peers_alive(r->params.peers, row->node);
+    }
+    return count <= NAT_RELAYS_MAX;
+}
+
 /* All nodes check the first few, which are those that nat_open_relays counts. Returns whether a result is pending. */
 static bool check_relays(const struct roster *r) {
     bool is_pending = false;
@@ -60,7 +76,7 @@ static void wait_fire(struct timer *timer) {
 
 void port_checks_run(struct roster *r, port_checks_cb *done, void *ctx) {
     const uint64_t now_ms = clock_now_ms(r->params.clock);
-    if (!check_relays(r)) {
+    if (!needs_checks(r) || !check_relays(r)) {
         done(r, ctx);
         return;
     }
