@@ -449,8 +449,17 @@ static bool check_relay(struct change *c) {
 static void last_facts_received(void *ctx, struct facts *facts) {
     struct change *c = ctx;
     keep_facts(c, facts);
-    if (check_relay(c)) {
+    if (!check_relay(c)) {
+        return;
+    }
+    const uint32_t silent = nat_find_silent(c->roster, &c->facts, domain_of(c));
+    if (silent == 0) {
         finish_plain(c, 0);
+    } else if (c->censuses < CHANGE_CENSUSES_MAX) {
+        census_later(c);
+    } else {
+        finish(c, ERR_REFUSED, "node %" PRIu32 " does not respond, and may need %s as its relay; retry in a moment",
+               silent, c->subject);
     }
 }
 

@@ -32,6 +32,7 @@ static void conn_dial(struct net_conn *c, const struct sockaddr *sa) {
     CHECK(c->state == CONN_CONNECTING);
     CHECK(sa->sa_family == AF_INET || sa->sa_family == AF_INET6);
     c->attempts++;
+    net_addr_format(sa, c->name);
     conn_set_deadline(c, &c->net->attempts, NET_ATTEMPT_MS);
     c->connect.data = c;
     int uv_error = uv_tcp_connect(&c->connect, &c->handle.tcp, sa, conn_on_connected);

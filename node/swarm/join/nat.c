@@ -151,6 +151,23 @@ struct nat_relays nat_open_relays(const struct roster *r, const struct facts *fa
     return relays;
 }
 
+/* Every response has a FACT_USABLE. */
+uint32_t nat_find_silent(const struct roster *r, const struct facts *facts, struct member_domain except) {
+    uint32_t silent = 0;
+    bool has_closed = false;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (row->state == MEMBER_GONE || members_in_domain(r->members, except, row->node)) {
+            continue;
+        }
+        has_closed |= member_behind_nat(row) || is_undialled(r, facts, (struct member_domain){0}, row->node);
+        if (!facts_find(facts, FACT_USABLE, row->node) && peers_reaches(r->params.peers, row->node)) {
+            silent = row->node;
+        }
+    }
+    return has_closed && facts->dropped == 0 ? silent : 0;
+}
+
 uint32_t nat_reported_dependants(const struct roster *r, const struct facts *facts, struct member_domain about) {
     const struct nat_relays relays = nat_common_relays(r, facts, about), open = nat_open_relays(r, facts, about);
     if (open.count == 0 && open.dependants > 0) {

@@ -163,7 +163,7 @@ TEST(a_name_with_several_addresses_is_tried_until_one_connects, set_up, tear_dow
     snprintf(addr, sizeof(addr), "localhost:%s", strrchr(f->addr, ':') + 1);
     struct end *client = dial_to(f, addr);
     RUN(f, client->connected == 1);
-    assert_string_equal(net_peer_name(client->conn), addr);
+    assert_string_equal(net_peer_name(client->conn), f->addr);
 }
 
 TEST(a_name_without_a_listening_address_is_unreachable, set_up, tear_down) {
