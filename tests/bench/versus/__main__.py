@@ -45,7 +45,8 @@ from systems import ALIAS, SYSTEMS, Failure, Setup
 from workload import Plan
 
 TOP = Path(__file__).resolve().parents[3]
-PAGE = TOP / "cli/manual/performance.md"
+PAGE = TOP / "tests/bench/RESULTS.md"
+CHART = TOP / "cli/manual/performance.svg"
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x20000
 DEFAULT_SYSTEMS = "shoal,coded,encrypted,warm,minio,minio-tls,garage,seaweedfs,etcd,rsync"
 
@@ -76,7 +77,7 @@ def parse_options() -> argparse.Namespace:
     add("--dir", type=absolute, default=Path("/var/tmp"), help="store the data on this disk (default /var/tmp)")
     add("--data-sets", type=absolute, default=TOP / "build/data-sets", help="keep them here (default build/data-sets)")
     add("--spread", action="store_true", help="print the lowest and the highest figure beside each median")
-    add("--write-manual", action="store_true", help="replace the tables and the chart of cli/manual/performance.md")
+    add("--write-manual", action="store_true", help="replace the tables of RESULTS.md, and the manual's chart")
     options = parser.parse_args()
 
     def choose(text: str, known: Collection[str]) -> list[str]:
@@ -222,6 +223,7 @@ def main() -> None:
             for name, _ in turns
         }
         manual.write(PAGE, report.select(samples, DEFAULT_SYSTEMS.split(",")), flags, versions, machine)
+        manual.draw_chart(PAGE.read_text(), CHART)
     if report.has_regressed(samples):
         raise Failure("a figure is a quarter worse than the baseline's; repeat its case on an idle machine")
 

@@ -1,4 +1,4 @@
-"""Writes the tables of the manual's page on performance, and draws its chart from them."""
+"""Writes the tables of RESULTS.md, and draws the manual's chart from them."""
 
 import importlib.util
 import os
@@ -105,7 +105,7 @@ def check(page: Path, cases: list[str]) -> None:
         if block.intersection(cases) and not block.issubset(cases):
             raise Failure(f"--write-manual needs these cases together: {', '.join(sorted(block))}")
     if not any(block.issubset(cases) for block in blocks):
-        raise Failure("the manual has no table for these cases")
+        raise Failure("RESULTS.md has no table for these cases")
 
 
 def write(page: Path, samples: report.Samples, flags: str, versions: dict[str, str], machine: str) -> None:
@@ -128,6 +128,4 @@ def write(page: Path, samples: report.Samples, flags: str, versions: dict[str, s
         tables = [report.case_table(samples, case, DETAILS) for case in cases]
         return "\n".join([f"<!-- versus: {block[1]} -->", caption, *tables, "<!-- end -->"])
 
-    text = BLOCK.sub(replace, text)
-    page.write_text(text)
-    draw_chart(text, page.with_suffix(".svg"))
+    page.write_text(BLOCK.sub(replace, text))
