@@ -1,5 +1,5 @@
 #!/bin/sh
-# limits.sh ROOT: the numbers under "Sizes" in cli/manual/limits.md equal the constants that limits.txt names for each row.
+# limits.sh ROOT: the numbers under "Sizes" in the manual's limits.md and in each LIMITS.md equal the constants that limits.txt names for each row.
 # shellcheck shell=dash source=tests/lint/common.sh
 set -euf
 . "$(dirname "$0")/common.sh"
@@ -13,7 +13,7 @@ rows() {
             count = split("KiB 1024 MiB 1048576 GiB 1073741824 s 1000 seconds 1000 minutes 60000 hours 3600000 days 86400000", u, " ")
             for (i = 1; i < count; i += 2) scale[u[i]] = u[i + 1]
         }
-        /^## / { inside = $0 == "## Sizes" }
+        FNR == 1 || /^## / { inside = $0 == "## Sizes" }
         inside && /^[|]/ {
             text = $3 " " $4
             gsub(/,/, "", text)
@@ -22,7 +22,7 @@ rows() {
             for (i = 1; i <= count; i++)
                 if (word[i] ~ /^[0-9]+$/) numbers = numbers sprintf(" %.0f", word[i] * (word[i + 1] in scale ? scale[word[i + 1]] : 1))
             if (numbers != "") print $2 "|" numbers
-        }' cli/manual/limits.md
+        }' cli/manual/limits.md cli/gateways/s3/LIMITS.md node/service/LIMITS.md
 }
 
 value_of() { # [FILE:]EXPRESSION
