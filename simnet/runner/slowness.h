@@ -4,7 +4,7 @@
 
 #include "simnet/runner/stage.h"
 
-#define SLOWNESS_SYNC_US_MAX (3 * SIM_SECOND) /* See cli/manual/limits.md. */
+#define SLOWNESS_SYNC_US_MAX (3 * SIM_SECOND) /* See node/OPERATION.md. */
 
 struct slowness {
     uint64_t hosts; /* Bit n % 64: host n has slow syncs. */
