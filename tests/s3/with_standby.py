@@ -675,7 +675,7 @@ def test_a_rescue_names_the_revocations_that_it_undoes(sites: Sites) -> None:
 
 def follow_manual(sites, heading):
     """Runs the section's lines that begin with "shoal" at the first site, and returns its text and their output."""
-    text = (SOURCE / "cli/manual/mirror.md").read_text().split(f"### {heading}\n")[1].split("\n#")[0]
+    text = (SOURCE / "cli/manual/standby.md").read_text().split(f"### {heading}\n")[1].split("\n#")[0]
     env, output = {**os.environ, "SHOAL_DATA": str(sites.first.data(1))}, ""
     for line in re.findall(r"^shoal .*", text, re.MULTILINE):
         script = 'shoal() { "$SHOAL" "$@"; }; ' + line.replace("sudo -Hu shoal-mirror ", "")
