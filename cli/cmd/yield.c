@@ -29,7 +29,7 @@ const struct cli_command command_yield = {
     .description = "If nodes run again after 'shoal abandon' has given them up, the swarm has two histories. Run this\n"
                    "command on one node of the side whose history should end. That side becomes read-only, and the\n"
                    "other accepts writes.\n\n"
-                   "It deletes nothing. The manual page rescue-return.md shows how to keep this side's files.\n",
+                   "It deletes nothing. The manual page rescue-majority.md shows how to keep this side's files.\n",
     .query = yield,
     .local_only = true,
 };

@@ -708,7 +708,7 @@ static void compare_swarm(void *ctx, const struct system_service *service) {
     }
     cli_warning("this machine has nodes of two swarms: commands and gateways without -d use swarm %s in %s, "
                 "but service %s belongs to swarm %s. If one was founded by mistake, follow \"Merge two histories\" in "
-                "rescue-second-swarm.md",
+                "rescue-rollback.md",
                 used->swarm, used->dir, service->unit, swarm);
     used->has_warned = true;
 }

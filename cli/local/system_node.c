@@ -195,7 +195,7 @@ static bool explain_disabled(const struct system_service *service, char *out, si
     (void)snprintf(out, size,
                    "no node is running in %s, and its service is disabled, but %s: select a node with -d. To retire "
                    "the stopped node, move its directory and " SYSTEM_NODE_CONFIG
-                   " aside (rescue-second-swarm.md, \"Retire a stray "
+                   " aside (rescue-rollback.md, \"Retire a stray "
                    "node\"); to keep it, enable the service shoal",
                    service->dir, running);
     return true;

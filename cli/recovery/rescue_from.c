@@ -193,7 +193,7 @@ static void print_left_behind(const struct combine_run *r) {
         printf("The result lacks the versions that are left behind. Unless they were removed or replaced later, the\n"
                "directories have different histories, or a newest copy is corrupt. Keep the directories, and give them "
                "to\n"
-               "'shoal reclaim --undecided' once the new node runs (rescue-combine.md, \"Merge two histories\").\n");
+               "'shoal reclaim --undecided' once the new node runs (rescue-majority.md, \"Merge two histories\").\n");
     }
 }
 

@@ -20,7 +20,7 @@
 #define REMOVE_LOST ", then 'shoal remove' the lost {one|ones}; a removal alone accepts the lower tolerance"
 #define RAISE_LIMIT "raise any limit with 'shoal set NODE capacity=SIZE'"
 #define SEE_OLD_COPY "(rescue-rollback.md, \"A node on an old copy\")"
-#define SEE_RETURN "(rescue-return.md, \"When a lost node returns\")"
+#define SEE_RETURN "(rescue-majority.md, \"When a lost node returns\")"
 #define SEE_TWO_HISTORIES "(rescue-rollback.md, \"Two histories\")"
 #define RECLAIM_SIDE \
     "run 'shoal reclaim --yes --undecided {DIR|DIR...}' with {its data directory|their data directories}"

@@ -26,7 +26,7 @@ server_and_laptop() {
     await_reason 1 suspended "node 2 has given up this side.*shoal yield"
     await_reason 2 fork "node 1 has returned.*shoal yield"
     run shoal 1 status
-    ! sed '1,/^\$ shoal status$/d; /^```$/,$d' "$e2e/../../cli/manual/rescue-return.md" | grep -vxFf "$work/stdout" ||
+    ! sed '1,/^\$ shoal status$/d; /^```$/,$d' "$e2e/../../cli/manual/rescue-majority.md" | grep -vxFf "$work/stdout" ||
         fail "the status differs from the manual: $(cat "$work/stdout")"
     for command in "put $work/large tree/new" "put $work/large private/new" 'rm docs/large' 'mv docs/large docs/moved' \
         'kv put house wifi never' 'bucket create other' 'bucket set docs size=1G' \
