@@ -1,5 +1,5 @@
 #!/bin/sh
-# migration.sh: fills a Garage server, runs the commands of cli/manual/migrate-garage.md against it, and checks the
+# migration.sh: fills a Garage server, runs the commands of cli/manual/migrate.md against it, and checks the
 # result with the old keys. Run it by hand, with garage, rclone and aws in PATH.
 # shellcheck shell=dash source=tests/e2e/lib.sh
 . "$(dirname "$0")/isolated.sh"
@@ -9,7 +9,7 @@ for tool in garage rclone aws; do
     command -v "$tool" >/dev/null || skip "$tool is not installed"
 done
 SHOAL=$(realpath "$SHOAL")
-page=$e2e/../../cli/manual/migrate-garage.md
+page=$e2e/../../cli/manual/migrate.md
 mkdir "$work/bin" "$work/files"
 ln -s "$SHOAL" "$work/bin/shoal"
 cd "$work" || exit 1
@@ -68,12 +68,12 @@ switch() { # OLD_PID OLD_PORT
     start_gateway "$2"
 }
 
-# Runs the page's blocks in one shell, with a new swarm. It leaves out the block that sets the variables.
+# Runs the blocks under "From Garage" in one shell, with a new swarm. It leaves out the block that sets the variables.
 follow() {
     export SHOAL_DATA="$work/1"
     found 1 --arcs 16 --replicas 1
     start_gateway 3900
-    awk '/^```/ { inside = /^```sh/ && blocks++; next } inside' "$page" >"$work/page.sh"
+    sed -n '/^## From Garage/,/^## Switch/p' "$page" | awk '/^```/ { inside = /^```sh/ && blocks++; next } inside' >"$work/page.sh"
     bash -e -o pipefail "$work/page.sh" >"$work/page.log" 2>&1 </dev/null || fail "the page's commands"
     [ -z "${VERBOSE:-}" ] || cat "$work/page.log"
     has '.ContentType == "text/html" and .CacheControl == "max-age=60" and .Metadata.colour == "red"' \

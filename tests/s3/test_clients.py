@@ -198,7 +198,7 @@ def test_pyarrow_removes_a_large_directory_with_a_catalogs_credentials(gateway, 
 
 
 def test_the_manual_on_temporary_credentials(gateway, s3, tmp_path, monkeypatch):
-    page = (HERE.parents[1] / "cli/manual/s3-temporary.md").read_text()
+    page = (HERE.parents[1] / "cli/manual/s3.md").read_text().split("\n## Temporary credentials\n")[1]
     policy, script, output = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
     s3.create_bucket(Bucket="lake")
     s3.put_object(Bucket="lake", Key="orders/1.csv")

@@ -182,7 +182,7 @@ def test_the_event_in_the_manual(receiver: Receiver, notifier: Gateway, s3: Any,
     def masked(event: Json) -> str:
         return re.sub(r'"(eventTime|principalId|sequencer|eTag)": "[^"]+"', r"\1", json.dumps(event, sort_keys=True))
 
-    page = (pathlib.Path(__file__).resolve().parents[2] / "cli/manual/s3-events.md").read_text()
+    page = (pathlib.Path(__file__).resolve().parents[2] / "cli/manual/s3-features.md").read_text()
     (shown,) = re.findall(r"```json\n(.*?)```", page.replace("photos", bucket), re.DOTALL)
     set_rules(notifier, bucket, rule())
     s3.put_object(Bucket=bucket, Key="my cat.jpg", Body=bytes(48213), ContentType="image/jpeg")

@@ -26,7 +26,8 @@ from dashboard import Dashboard, new_client
 assert os.environ.get("SHOAL_TEST_ISOLATED")
 ROUNDS = int(os.environ.get("ROUNDS", "1"))
 WORK = pathlib.Path(os.environ["WORK"])
-MANUAL = (pathlib.Path(__file__).resolve().parents[2] / "cli/manual/restarts.md").read_text()
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "cli/manual/s3-gateway.md"
+MANUAL = PAGE.read_text().split("\n## Several gateways\n")[1]
 DISKS = pathlib.Path("/etc/shoal/disks")
 PROXY_PORTS = {"nginx": 8443, "haproxy": 8444}
 DATA = random.Random(1).randbytes(5 << 20)
