@@ -104,12 +104,13 @@ static int take_kind(struct bucket_command *c, bool creates) {
 
 static int refuse_setting(const struct bucket_command *c, const char *text) {
     char keys[KEYS_SIZE] = "";
+    const bool creates = strcmp(c->args->operands[0], "create") == 0;
     for (size_t i = 0; bucket_setting_key(i); i++) {
         const size_t size = strlen(keys);
         const char *separator = bucket_setting_key(i + 1) ? ", " : " or ";
         (void)snprintf(keys + size, sizeof(keys) - size, "%s%s=", i > 0 ? separator : "", bucket_setting_key(i));
     }
-    return cli_refuse(c->args, "bucket: unknown setting '%s': use %s", text, keys);
+    return cli_refuse(c->args, "bucket: unknown setting '%s': use %s%s", text, creates ? "layout=, " : "", keys);
 }
 
 static int check_settings(struct bucket_command *c) {

@@ -76,8 +76,18 @@ static void review_as_json(struct shoal *shoal, const char *name, const char *ch
     json_end(&writer);
 }
 
+/* The node's error for a missing client does not name it. */
+static int report_change(const struct shoal_op *op, int status, const char *verb, const char *name) {
+    if (status != SHOAL_ERR_NOT_FOUND) {
+        return cli_report(op, status);
+    }
+    cli_error("client %s %s: no such client; see 'shoal client ls'", verb, name);
+    return CLI_NOT_FOUND;
+}
+
 static int revoke_client(struct shoal *shoal, const char *name, bool json) {
-    TRY(cli_finish(shoal_client_revoke(shoal, name)));
+    struct shoal_op *op = shoal_client_revoke(shoal, name);
+    TRY(report_change(op, shoal_wait(op), "revoke", name));
     if (json) {
         review_as_json(shoal, name, "revoked");
     } else {
@@ -92,7 +102,7 @@ static int set_client(struct shoal *shoal, const char *name, const struct rights
     struct shoal_op *op = shoal_client_set(shoal, name, &rights->options);
     const int rc = shoal_wait(op);
     if (rc != 0) {
-        const int exit_code = cli_report(op, rc);
+        const int exit_code = report_change(op, rc, "set", name);
         return rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
     }
     rights_note_default_bucket(rights);

@@ -133,7 +133,15 @@ static int kv_renew(struct kv *kv) {
                   kv->key);
         return CLI_FAILED;
     }
-    return cli_finish(shoal_lease_renew(kv->shoal, kv->space, lease));
+    struct shoal_op *op = shoal_lease_renew(kv->shoal, kv->space, lease);
+    const int rc = shoal_wait(op);
+    if (rc == SHOAL_ERR_EXPIRED) {
+        cli_error("kv renew %s %s: the lease has expired, and its keys were deleted; 'kv put --lease TIME' grants a "
+                  "new one",
+                  kv->space, kv->key);
+        return cli_exit_of(rc);
+    }
+    return cli_report(op, rc);
 }
 
 static int kv_rm(struct kv *kv) {

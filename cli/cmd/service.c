@@ -582,37 +582,42 @@ static int service_run(struct cli_args *args) {
     return exit_code;
 }
 
-#define INVALID .refusal = "service: invalid option value '{value}'"
+#define TAKES(what) .refusal = "service: invalid option value '{value}': --{option} takes " what
 
 static const struct cli_option options[] = {
     {"tag", 0, "TAG", "Label the instance. With ls and resolve, select instances with all tags.", .read = read_tag,
-     INVALID},
+     TAKES("UTF-8 text")},
     {"weight", 0, "N", "Set the instance's share of 'resolve' results (1 to 1000; default 1).",
-     CLI_COUNT(struct service_command, given.weight, 1, SERVICE_WEIGHT_MAX), INVALID},
+     CLI_COUNT(struct service_command, given.weight, 1, SERVICE_WEIGHT_MAX), TAKES("a number from 1 to {most}")},
     {"check", 0, "CHECK",
      "Set the health check: 'tcp' connects to HOST:PORT, and tcp://HOST:PORT to another address. An http:// or "
      "https:// URL must return a status from 200 to 399. Anything else is a shell command that must exit with 0.",
      CLI_FIELD(read_check, const char *, struct service_command, given.check)},
     {"check-timeout", 0, "TIME", "Fail a check after TIME (at most 1h; default 2s, or a third of --ttl).",
-     CLI_DURATION(struct service_command, given.timeout_ms, 1, CHECK_TIMEOUT_MAX_MS), INVALID},
+     CLI_DURATION(struct service_command, given.timeout_ms, 1, CHECK_TIMEOUT_MAX_MS),
+     TAKES("a time of at most 1h, such as 2s")},
     {"check-insecure", 0, NULL, "Do not verify the certificate in an https:// check.",
      CLI_FLAG(struct service_command, given.insecure)},
     {"every", 0, "TIME", "Wait TIME between checks (at least 100ms; default 5s).",
-     CLI_DURATION(struct service_command, given.every_ms, 100, UINT64_MAX), INVALID},
+     CLI_DURATION(struct service_command, given.every_ms, 100, UINT64_MAX),
+     TAKES("a time of at least 100ms, such as 5s")},
     {"fall", 0, "N", "Mark the instance critical after N failed checks in a row (default 3).",
-     CLI_COUNT(struct service_command, given.fall, 1, 100), INVALID},
+     CLI_COUNT(struct service_command, given.fall, 1, 100), TAKES("a number from 1 to {most}")},
     {"rise", 0, "N", "Mark it passing again after N successful checks in a row (default 2).",
-     CLI_COUNT(struct service_command, given.rise, 1, 100), INVALID},
+     CLI_COUNT(struct service_command, given.rise, 1, 100), TAKES("a number from 1 to {most}")},
     {"remove-after", 0, "TIME", "Deregister the instance for good when it has been critical for TIME (default never).",
-     CLI_INTEGER(read_remove_after, struct service_command, given.critical_ms, 0, UINT64_MAX), INVALID},
+     CLI_INTEGER(read_remove_after, struct service_command, given.critical_ms, 0, UINT64_MAX),
+     TAKES("a time such as 1h, or never")},
     {"ttl", 0, "TIME", "Mark it lost when its node is unreachable for TIME (2s to 24h; default 15s).",
-     CLI_DURATION(struct service_command, given.ttl_ms, SHOAL_TTL_MIN_MS, SHOAL_TTL_MAX_MS), INVALID},
+     CLI_DURATION(struct service_command, given.ttl_ms, SHOAL_TTL_MIN_MS, SHOAL_TTL_MAX_MS),
+     TAKES("a time from 2s to 24h")},
     {"foreground", 0, NULL, "Keep running, and deregister when interrupted. Use it in a service manager.",
      CLI_FLAG(struct service_command, given.foreground)},
     {"pick", 0, "HOW",
      "Choose by 'weighted' (default), 'random', 'least-time' (the faster of two), 'round-robin' (across all clients "
      "with the same tags; random for a login that may only read) or 'hash=KEY' (stable for each KEY).",
-     CLI_FIELD(read_pick, const char *, struct service_command, pick), INVALID},
+     CLI_FIELD(read_pick, const char *, struct service_command, pick),
+     TAKES("weighted, random, least-time, round-robin or hash=KEY")},
     {"json", 0, NULL,
      "Print {address, state, weight, stale, reason}; 'ls' prints a list, or [{name, instances}] without a NAME.",
      CLI_FLAG(struct service_command, given.json)},

@@ -59,7 +59,9 @@ static const char *reason_of(int error) {
 }
 
 static int refuse(const struct cli_args *args, int error) {
-    cli_error("snapshot %s %s: %s", args->operands[0], args->operands[1], reason_of(error));
+    const char *name = args->operand_count > 2 ? args->operands[2] : "";
+    cli_error("snapshot %s %s%s%s: %s", args->operands[0], args->operands[1], name[0] != '\0' ? " " : "", name,
+              reason_of(error));
     if (error == ENOENT) {
         return CLI_NOT_FOUND;
     }

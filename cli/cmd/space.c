@@ -82,6 +82,20 @@ static int space_ls(struct space_command *c) {
     return cli_report(op, rc);
 }
 
+static int report_missing(const struct space_command *c) {
+    cli_error("space %s %s: no such space; see 'shoal space ls'", c->args->operands[0], c->space);
+    return CLI_NOT_FOUND;
+}
+
+/* The node's error for a missing space names neither the space nor the user's command. */
+static int report(const struct space_command *c, const struct shoal_op *op, int status) {
+    return status == SHOAL_ERR_NOT_FOUND ? report_missing(c) : cli_report(op, status);
+}
+
+static int finish(const struct space_command *c, struct shoal_op *op) {
+    return report(c, op, shoal_wait(op));
+}
+
 static int space_stat(struct space_command *c) {
     const struct shoal_space *space;
     struct shoal_op *op = shoal_space_list(c->shoal);
@@ -90,8 +104,7 @@ static int space_stat(struct space_command *c) {
         rc = shoal_space_next(op, &space);
     } while (rc == 0 && strcmp(space->name, c->space) != 0);
     if (rc == SHOAL_DONE) {
-        cli_error("space stat %s: no such space", c->space);
-        return CLI_NOT_FOUND;
+        return report_missing(c);
     }
     if (rc != 0) {
         return cli_report(op, rc);
@@ -144,14 +157,14 @@ static int parse_setting(const struct space_command *c, const char *text, struct
         if (setting->may_be_unlimited && is_unlimited(value)) {
             *member = SHOAL_FOREVER;
         } else if (setting->parse(value, member) != 0 || *member == 0) {
-            cli_error("space set %s: expected %s", c->space, setting->expected);
+            cli_error("space set %s: '%s': expected %s", c->space, text, setting->expected);
             return CLI_FAILED;
         }
         return CLI_DONE;
     }
-    cli_error(
-        "space set %s: expected a setting such as size=256MiB, or history-age=, history-changes= or history-size=",
-        c->space);
+    cli_error("space set %s: '%s': expected a setting such as size=256MiB, or history-age=, history-changes= or "
+              "history-size=",
+              c->space, text);
     return CLI_FAILED;
 }
 
@@ -160,7 +173,7 @@ static int space_set(struct space_command *c) {
     for (int i = 2; i < c->args->operand_count; i++) {
         TRY(parse_setting(c, c->args->operands[i], &given));
     }
-    return cli_finish(shoal_space_set(c->shoal, c->space, &given));
+    return finish(c, shoal_space_set(c->shoal, c->space, &given));
 }
 
 static int compact_all(const struct space_command *c) {
@@ -168,7 +181,7 @@ static int compact_all(const struct space_command *c) {
     struct shoal_op *op = shoal_space_stat(c->shoal, c->space);
     const int rc = shoal_space_next(op, &space);
     if (rc != 0) {
-        return cli_report(op, rc);
+        return report(c, op, rc);
     }
     const int status = shoal_finish(shoal_space_compact(c->shoal, c->space, space->revision));
     return cli_report_last(status == SHOAL_ERR_STALE ? 0 : status); /* that history is already gone */
@@ -183,11 +196,11 @@ static int space_compact(struct space_command *c) {
         cli_error("space compact %s: expected a revision above 0, as 'shoal space stat' shows it", c->space);
         return CLI_FAILED;
     }
-    return cli_finish(shoal_space_compact(c->shoal, c->space, revision));
+    return finish(c, shoal_space_compact(c->shoal, c->space, revision));
 }
 
 static int space_rm(struct space_command *c) {
-    return cli_finish(shoal_space_remove(c->shoal, c->space, c->all));
+    return finish(c, shoal_space_remove(c->shoal, c->space, c->all));
 }
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */

@@ -133,7 +133,7 @@ static const char *apply_options(const struct shoal_bucket_options *options, str
 
     const bool excludes_key = change->action != BUCKET_CREATE || options->layout != LAYOUT_FLAT;
     if (bucket_key_id_is_set(options->key_id.bytes) && excludes_key) {
-        return "only a new bucket with the layout flat can be encrypted";
+        return "only a new, ordinary bucket can be encrypted";
     }
     if (options->sse > SHOAL_SSE_REQUIRED) {
         return "the mode of server-side encryption is unknown";

@@ -137,13 +137,25 @@ int cli_finish_output(void) {
     return CLI_FAILED;
 }
 
+/* The synopsis shows which operands each form of the command takes. */
+static int refuse_too_few(struct cli_args *args) {
+    cli_error("%s: too few arguments; the usage is:", args->command->name);
+    for (const char *line = args->command->synopsis; *line != '\0';) {
+        const int size = (int)strcspn(line, "\n");
+        cli_print_line(stderr, "%.*s", size, line);
+        line += size + (line[size] == '\n');
+    }
+    args->exit = CLI_USAGE;
+    return CLI_STOP;
+}
+
 int cli_expect_operands(struct cli_args *args, int least, int most) {
     CHECK(least <= most);
     if (args->operand_count >= least && args->operand_count <= most) {
         return CLI_END;
     }
     if (args->operand_count < least) {
-        return cli_refuse(args, "%s: too few arguments", args->command->name);
+        return refuse_too_few(args);
     }
     const char *advice = habit_of_operand(args->command->name, args->operands[0]);
     return cli_refuse(args, "%s: too many arguments, starting with '%s'%s%s", args->command->name, args->operands[most],

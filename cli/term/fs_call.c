@@ -13,7 +13,10 @@ void fs_trim_slashes(char *operand) {
 }
 
 static int report(const char *bucket, int status, const char *message) {
-    if (status != 0) {
+    if (status == SHOAL_ERR_NO_BUCKET) { /* An ordinary bucket without settings gives this too. */
+        cli_error("bucket %s: no such bucket with layout=fs; create one with 'shoal bucket create NAME layout=fs'",
+                  bucket);
+    } else if (status != 0) {
         cli_error("bucket %s: %s", bucket, message);
     }
     return cli_exit_of(status);

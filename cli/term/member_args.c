@@ -36,7 +36,7 @@ int member_read(const struct cli_args *args, struct shoal *s, const struct cli_m
     if (member->name) {
         cli_error("%s: no node is named %s; see 'shoal status'", args->command->name, member->name);
     } else {
-        cli_error("%s: the swarm has no such node: see 'shoal status'", args->command->name);
+        cli_error("%s %u: the swarm has no such node; see 'shoal status'", args->command->name, member->number);
     }
     return CLI_NOT_FOUND;
 }

@@ -43,7 +43,7 @@ static const char *names_broken_rule(const char *text) {
 
     const char *key = slash ? slash + 1 : text;
     if (key[0] == '\0') {
-        return "there is no key; for everything in a bucket, use the command with -r";
+        return "there is no key";
     }
     return "a key must be UTF-8 without control characters";
 }
@@ -105,8 +105,19 @@ static int refuse_long(struct cli_args *args, const char *text) {
     return CLI_STOP;
 }
 
+static int refuse_bucket(struct cli_args *args, const char *text) {
+    if (hint_needs_r_for_folders(args->command)) {
+        return cli_refuse(args, "%s: '%s' is a bucket: give -r to include everything in it", args->command->name, text);
+    }
+    return cli_refuse(args, "%s: '%s' is a bucket: name a file in it, as in '%sKEY'", args->command->name, text, text);
+}
+
 static int refuse_invalid(struct cli_args *args, const char *text) {
     char hint[HINT_SIZE];
+    const size_t bucket_size = strcspn(text, "/");
+    if (strcmp(text + bucket_size, "/") == 0 && names_is_bucket(text, bucket_size)) {
+        return refuse_bucket(args, text);
+    }
     (void)hint_for_invalid(args, text, hint);
     return cli_refuse(args, "%s: '%s' cannot be a name (BUCKET/KEY or KEY): %s%s", args->command->name, text,
                       names_broken_rule(text), hint);

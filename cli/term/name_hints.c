@@ -104,13 +104,13 @@ static bool hint_at_upload(const struct cli_args *args, const char *name, char o
     return false;
 }
 
-static bool needs_r_for_folders(const struct cli_command *command) {
+bool hint_needs_r_for_folders(const struct cli_command *command) {
     return command == &command_get || command == &command_cp || command == &command_mv || command == &command_rm ||
            command == &command_undo;
 }
 
 static const char *advice_on_kind(const struct cli_args *args, const char *name, const char *nearest) {
-    if (names_is_folder(name) == names_is_folder(nearest) || !needs_r_for_folders(args->command)) {
+    if (names_is_folder(name) == names_is_folder(nearest) || !hint_needs_r_for_folders(args->command)) {
         return "";
     }
     return names_is_folder(nearest) ? ", a folder: give -r" : ", a file: omit -r";

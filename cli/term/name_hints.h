@@ -22,5 +22,7 @@ int hint_check_copy(struct cli_args *args);
 bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination);
 /* Whether the source has an extension and its new name has none, as in "put a.txt docs/sub". */
 bool hint_resembles_folder(const char *source, const char *destination);
+/* Whether the command takes a folder only with -r. */
+bool hint_needs_r_for_folders(const struct cli_command *command);
 
 #endif

@@ -99,6 +99,10 @@ static bool makes_progress(const struct client_keys *k) {
     return !has_next_page(k) || k->rows.left > 0 || space_keys_valid(&beyond);
 }
 
+static void fail_without_space(struct client_keys *k) {
+    client_op_fail(&k->op, ERR_NOT_FOUND, "%s %s: no such space; see 'shoal space ls'", k->verb, k->range.space);
+}
+
 static void take_page(struct client_keys *k, bool is_first) {
     const struct client_message *message;
     char reason[SPACE_REASON_SIZE];
@@ -116,8 +120,12 @@ static void take_page(struct client_keys *k, bool is_first) {
         client_op_finish(&k->op);
         return;
     }
+    if (page->status == ERR_NOT_FOUND) {
+        fail_without_space(k);
+        return;
+    }
     if (page->status != 0) {
-        client_op_fail(&k->op, page->status, "%s: %s", k->verb, space_response_reason(page, reason));
+        client_op_fail(&k->op, page->status, "%s %s: %s", k->verb, k->range.space, space_response_reason(page, reason));
         return;
     }
 
@@ -143,6 +151,8 @@ static void keys_step(struct client_op *op) {
     const bool is_first = k->request.u.space.after.size == 0;
     if (k->call->status == ERR_NOT_FOUND && k->missing == CLIENT_KEYS_NEED_NOTHING && is_first) {
         client_op_finish(op);
+    } else if (k->call->status == ERR_NOT_FOUND && !k->has_page) {
+        fail_without_space(k);
     } else if (!k->has_page && client_op_await(op, k->call)) {
         take_page(k, is_first);
     }

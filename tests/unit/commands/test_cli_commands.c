@@ -658,18 +658,24 @@ TEST(status_is_watched_until_interrupted, set_up, tear_down) {
 TEST(an_invalid_name_is_refused_with_the_rule, set_up, tear_down) {
     struct fixture *f = *state;
     static const char *const names[][2] = {
-        {"Bucket/key", "no capitals"}, {"b_c/key", "only a-z"}, {".b/key", "begins with"},
-        {"/key", "no bucket"},         {"b/", "no key"},        {"a\tb", "control"},
-        {"B/\xff", "no capitals"},     {"b/\xff", "UTF-8"},
+        {"Bucket/key", "no capitals"}, {"b_c/key", "only a-z"},   {".b/key", "begins with"}, {"/key", "no bucket"},
+        {"a\tb", "control"},           {"B/\xff", "no capitals"}, {"b/\xff", "UTF-8"},
     };
     close(f->listener); /* a name with a control character is looked up, and the test sends no response */
     f->listener = -1;
     for (size_t i = 0; i < COUNT_OF(names); i++) {
-        START(f, strcmp(names[i][0], "b/") == 0 ? &command_rm : &command_compose, names[i][0], "b/part");
+        START(f, &command_compose, names[i][0], "b/part");
         assert_int_equal(finish(f), CLI_USAGE);
         assert_non_null(strstr(f->err, "cannot be a name"));
         assert_non_null(strstr(f->err, names[i][1]));
     }
+}
+
+TEST(a_bucket_in_place_of_a_file_is_refused_with_the_remedy, set_up, tear_down) {
+    struct fixture *f = *state;
+    START(f, &command_rm, "b/", "b/part");
+    assert_int_equal(finish(f), CLI_USAGE);
+    assert_non_null(strstr(f->err, "'b/' is a bucket: give -r"));
 }
 
 TEST(a_node_that_does_not_run_is_to_be_started, set_up, tear_down) {
