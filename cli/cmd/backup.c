@@ -495,7 +495,7 @@ static int backup_run(struct cli_args *args) {
     if (cli_parse(args, &b) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
+    if (cli_need_operands(args, 1, 1, "BACKUP, a local directory") == CLI_STOP) {
         return args->exit;
     }
     local_convert_operand(args, 0);

@@ -36,7 +36,7 @@ static int bench_read_node(const struct cli_value *value) {
 }
 
 static int bench_read_mode(struct cli_args *args, struct bench_params *params) {
-    if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
+    if (cli_need_operands(args, 1, 1, "a workload, such as write or read") == CLI_STOP) {
         return CLI_STOP;
     }
     for (size_t i = 0; i < BENCH_MODES; i++) {

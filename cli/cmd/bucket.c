@@ -734,17 +734,18 @@ static int key_forget(struct bucket_command *c) {
 
 static const struct bucket_verb {
     const char *name;
-    int least, most; /* operands, with the verb */
+    const char *wanted; /* the operands that follow it */
+    int least, most;    /* operands, with the verb */
     int (*run)(struct bucket_command *c);
     bool on_key, offline; /* it follows the word "key"; it needs no node */
-} verbs[] = {{"ls", 1, 1, bucket_ls, false, false},
-             {"stat", 2, 2, bucket_stat, false, false},
-             {"create", 2, OPERANDS_MAX, bucket_create, false, false},
-             {"set", 3, OPERANDS_MAX, bucket_set, false, false},
-             {"rm", 2, 2, bucket_rm, false, false},
-             {"export", 2, 2, key_export, true, true},
-             {"import", 2, 2, key_import, true, false},
-             {"forget", 2, 2, key_forget, true, true}};
+} verbs[] = {{"ls", "", 1, 1, bucket_ls, false, false},
+             {"stat", "BUCKET", 2, 2, bucket_stat, false, false},
+             {"create", "BUCKET", 2, OPERANDS_MAX, bucket_create, false, false},
+             {"set", "BUCKET SETTING=VALUE...", 3, OPERANDS_MAX, bucket_set, false, false},
+             {"rm", "BUCKET", 2, 2, bucket_rm, false, false},
+             {"export", "BUCKET", 2, 2, key_export, true, true},
+             {"import", "BUCKET", 2, 2, key_import, true, false},
+             {"forget", "BUCKET", 2, 2, key_forget, true, true}};
 
 static const struct bucket_verb *verb_of(const char *name, bool on_key) {
     for (size_t i = 0; i < COUNT_OF(verbs); i++) {
@@ -781,7 +782,7 @@ static int bucket_run(struct cli_args *args) {
     if (cli_parse(args, &c) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_operands(args, 1, OPERANDS_MAX) == CLI_STOP) {
+    if (cli_need_operands(args, 1, OPERANDS_MAX, "ls, stat, create, set, rm or key") == CLI_STOP) {
         return args->exit;
     }
 
@@ -809,7 +810,7 @@ static int bucket_run(struct cli_args *args) {
     if (c.yes && verb->run != bucket_create && verb->run != bucket_set) {
         return cli_refuse(args, "bucket: --yes applies only to create and set");
     }
-    if (cli_expect_operands(args, verb->least, verb->most) == CLI_STOP) {
+    if (cli_need_operands(args, verb->least, verb->most, verb->wanted) == CLI_STOP) {
         return args->exit;
     }
     if (verb->most > 1 && check_name(&c, name) == CLI_STOP) {

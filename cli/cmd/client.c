@@ -138,7 +138,7 @@ static int client_run(struct cli_args *args) {
     }
 
     const int operands = lists ? 1 : 2;
-    if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
+    if (cli_need_operands(args, operands, operands, "NAME") == CLI_STOP) {
         return args->exit;
     }
 

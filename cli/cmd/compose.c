@@ -17,7 +17,7 @@ static int compose_read(struct cli_args *args, struct compose *c, const char **r
     if (cli_parse(args, c) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (cli_expect_operands(args, 2, args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 2, args->argc, "NEW PART...") == CLI_STOP) {
         return CLI_STOP;
     }
     if (names_check_destination(args, args->operands[0]) == CLI_STOP) {

@@ -64,7 +64,7 @@ static int read_bound(const struct cli_value *value) {
 
 static int take_operands(struct counter_command *c) {
     struct cli_args *args = c->args;
-    if (cli_expect_operands(args, 2, args->negative ? 2 : 3) == CLI_STOP) {
+    if (cli_need_operands(args, 2, args->negative ? 2 : 3, "'add NAME [N]', 'get NAME' or 'set NAME N'") == CLI_STOP) {
         return CLI_STOP;
     }
 

@@ -212,7 +212,7 @@ struct copy_command {
 };
 
 static int check_operands(struct cli_args *args, bool recursive) {
-    if (cli_expect_operands(args, 2, MAX(args->argc, 2)) == CLI_STOP) {
+    if (cli_need_operands(args, 2, MAX(args->argc, 2), "a source and a destination") == CLI_STOP) {
         return CLI_STOP;
     }
     const char *command = args->command->name, *last = args->operands[args->operand_count - 1];

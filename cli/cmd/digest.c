@@ -53,7 +53,7 @@ static int digest_run(struct cli_args *args) {
     if (cli_parse(args, NULL) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 1, args->argc, "FILE...") == CLI_STOP) {
         return args->exit;
     }
     if (local_expand_operands(args, args->operand_count) == CLI_STOP) {

@@ -193,7 +193,7 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 1, args->argc, "NAME, or FOLDER with -r") == CLI_STOP) {
         return CLI_STOP;
     }
     if (args->operand_count == 2 && args->operands[1][0] == '\0') {
@@ -596,7 +596,7 @@ static int cat_run(struct cli_args *args) {
     if (cli_parse(args, &at_ms) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 1, args->argc, "NAME...") == CLI_STOP) {
         return args->exit;
     }
 

@@ -651,7 +651,7 @@ static int read_operands(struct cli_args *args, const struct key_verb *verb, str
     if (verb->run == import_key && args->operand_count != 2) { /* an extra operand may be the secret: do not print it */
         return cli_refuse(args, "key import: expected only the access key; the secret key comes from standard input");
     }
-    if (cli_expect_operands(args, verb->operands_min, verb->operands_max) == CLI_STOP) {
+    if (cli_need_operands(args, verb->operands_min, verb->operands_max, "NAME") == CLI_STOP) {
         return CLI_STOP;
     }
     if (cli_check_options(args, where, cli_given_except(args, verb->options), 0) == CLI_STOP) {

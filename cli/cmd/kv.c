@@ -218,15 +218,16 @@ static int kv_watch(struct kv *kv) {
 
 static const struct kv_verb {
     const char *name;
+    const char *wanted;            /* the operands that follow it */
     int least, most;               /* operands, with the verb */
     int (*run)(struct kv *kv);     /* returns the exit code; shoal_close frees its operation */
     const char *refused, *ignored; /* options */
-} verbs[] = {{"get", 3, 3, kv_get, "if-absent if-revision", "id prefix"},
-             {"put", 3, 4, kv_put, "at", "stale prefix"},
-             {"rm", 3, 3, kv_rm, "at if-absent", "stale"},
-             {"ls", 2, 3, kv_ls, "if-absent if-revision", "id"},
-             {"watch", 2, 3, kv_watch, "if-absent if-revision", "id stale"},
-             {"renew", 3, 3, kv_renew, "if-absent if-revision", "id prefix before at stale"}};
+} verbs[] = {{"get", "SPACE KEY", 3, 3, kv_get, "if-absent if-revision", "id prefix"},
+             {"put", "SPACE KEY [VALUE]", 3, 4, kv_put, "at", "stale prefix"},
+             {"rm", "SPACE KEY", 3, 3, kv_rm, "at if-absent", "stale"},
+             {"ls", "SPACE", 2, 3, kv_ls, "if-absent if-revision", "id"},
+             {"watch", "SPACE", 2, 3, kv_watch, "if-absent if-revision", "id stale"},
+             {"renew", "SPACE LEASE", 3, 3, kv_renew, "if-absent if-revision", "id prefix before at stale"}};
 
 static const struct kv_verb *verb_of(const char *name) {
     for (size_t i = 0; i < COUNT_OF(verbs); i++) {
@@ -257,7 +258,7 @@ static int read_key(const struct cli_value *value) {
 
 /* NULL: the command is over. */
 static const struct kv_verb *check_arguments(struct kv *kv) {
-    if (cli_expect_operands(kv->args, 1, 4) == CLI_STOP) {
+    if (cli_need_operands(kv->args, 1, 4, "get, put, rm, ls, watch or renew") == CLI_STOP) {
         return NULL;
     }
 
@@ -267,7 +268,7 @@ static const struct kv_verb *check_arguments(struct kv *kv) {
                          kv->args->operands[0]);
         return NULL;
     }
-    if (cli_expect_operands(kv->args, verb->least, verb->most) == CLI_STOP) {
+    if (cli_need_operands(kv->args, verb->least, verb->most, verb->wanted) == CLI_STOP) {
         return NULL;
     }
     if ((kv->lease || kv->lease_ms) && verb->run != kv_put) {

@@ -201,7 +201,7 @@ static int mount_run(struct cli_args *args) {
     if (cli_parse(args, &c) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_operands(args, 2, 2) == CLI_STOP) {
+    if (cli_need_operands(args, 2, 2, "BUCKET DIRECTORY") == CLI_STOP) {
         return args->exit;
     }
 

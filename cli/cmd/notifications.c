@@ -197,7 +197,7 @@ static int notifications_run(struct cli_args *args) {
         return cli_refuse(args, "notifications: expected ls or rm");
     }
     const int operands = removes ? 2 : 1;
-    if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
+    if (cli_need_operands(args, operands, operands, "BUCKET") == CLI_STOP) {
         return args->exit;
     }
     const uint64_t refused = cli_given_except(args, removes ? "deleted" : "json metrics");

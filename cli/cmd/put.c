@@ -189,7 +189,7 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
         }
         return CLI_END;
     }
-    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 1, args->argc, "FILE, or DIRECTORY with -r") == CLI_STOP) {
         return CLI_STOP;
     }
     if (local_expand_operands(args, p->source_count) == CLI_STOP) {

@@ -268,7 +268,7 @@ static int queue_run(struct cli_args *args) {
     if (cli_parse(args, &q) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_operands(args, 2, args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 2, args->argc, "push, pop, take, ack, nack or ls, and NAME") == CLI_STOP) {
         return args->exit;
     }
 

@@ -638,7 +638,7 @@ static int restore_run(struct cli_args *args) {
     if (cli_parse(args, &o) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 1, args->argc, "BACKUP, a local directory") == CLI_STOP) {
         return args->exit;
     }
     local_convert_operand(args, 0);

@@ -150,7 +150,7 @@ static int rm_read_options(struct cli_args *args, struct rm_command *c) {
     if (c->recursive && args->operand_count > 1) { /* In "rm -r *", each local name would be a whole bucket. */
         return cli_refuse(args, "rm: -r takes one folder: remove each separately, or omit -r for files");
     }
-    if (cli_expect_operands(args, 1, versioned ? 1 : args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 1, versioned ? 1 : args->argc, "NAME, or FOLDER with -r") == CLI_STOP) {
         return CLI_STOP;
     }
     return lock_fence_verify(args, cli_given_value(args, "fence"));

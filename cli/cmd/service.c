@@ -439,13 +439,14 @@ static int service_watch(struct service_command *s) {
 
 static const struct service_verb {
     const char *name;
+    const char *wanted;                    /* the operands that follow it */
     int least, most;                       /* operands, with the verb */
     int (*run)(struct service_command *s); /* returns the exit status */
-} verbs[] = {{"register", 3, 3, service_register},
-             {"deregister", 3, 3, service_deregister},
-             {"ls", 1, 2, service_ls},
-             {"resolve", 2, 2, service_resolve},
-             {"watch", 2, 2, service_watch}};
+} verbs[] = {{"register", "NAME HOST:PORT", 3, 3, service_register},
+             {"deregister", "NAME HOST:PORT", 3, 3, service_deregister},
+             {"ls", "", 1, 2, service_ls},
+             {"resolve", "NAME", 2, 2, service_resolve},
+             {"watch", "NAME", 2, 2, service_watch}};
 
 static int read_tag(const struct cli_value *value) {
     const struct service_command *s = value->state;
@@ -511,7 +512,7 @@ static int check_options(struct service_command *s, const struct service_verb *v
 static const struct service_verb *check_operands(struct service_command *s) {
     char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
     const struct service_verb *verb = NULL;
-    if (cli_expect_operands(s->args, 1, 3) == CLI_STOP) {
+    if (cli_need_operands(s->args, 1, 3, "register, deregister, ls, resolve or watch") == CLI_STOP) {
         return NULL;
     }
     for (size_t i = 0; i < COUNT_OF(verbs); i++) {
@@ -526,7 +527,7 @@ static const struct service_verb *check_operands(struct service_command *s) {
                          s->args->operands[0]);
         return NULL;
     }
-    if (cli_expect_operands(s->args, verb->least, verb->most) == CLI_STOP) {
+    if (cli_need_operands(s->args, verb->least, verb->most, verb->wanted) == CLI_STOP) {
         return NULL;
     }
 

@@ -137,7 +137,7 @@ static int snapshot_run(struct cli_args *args) {
     if (cli_parse(args, NULL) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_operands(args, 2, 3) == CLI_STOP) {
+    if (cli_need_operands(args, 2, 3, "create, ls, rm or rollback, and BUCKET") == CLI_STOP) {
         return args->exit;
     }
 
@@ -148,7 +148,7 @@ static int snapshot_run(struct cli_args *args) {
     }
     const bool lists = call.kind == SHOAL_FS_SNAPSHOTS;
     const int operands = lists ? 2 : 3;
-    if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
+    if (cli_need_operands(args, operands, operands, "BUCKET NAME") == CLI_STOP) {
         return args->exit;
     }
 

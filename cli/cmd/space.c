@@ -207,13 +207,14 @@ static int space_rm(struct space_command *c) {
 
 static const struct space_verb {
     const char *name;
+    const char *wanted;                  /* the operands that follow it */
     int operands_min, operands_max;      /* with the verb */
     int (*run)(struct space_command *c); /* returns the exit code; shoal_close frees its operation */
-} verbs[] = {{"ls", 1, 1, space_ls},
-             {"stat", 2, 2, space_stat},
-             {"set", 3, 2 + SETTINGS, space_set},
-             {"compact", 2, 3, space_compact},
-             {"rm", 2, 2, space_rm}};
+} verbs[] = {{"ls", "", 1, 1, space_ls},
+             {"stat", "SPACE", 2, 2, space_stat},
+             {"set", "SPACE SETTING=VALUE...", 3, 2 + SETTINGS, space_set},
+             {"compact", "SPACE", 2, 3, space_compact},
+             {"rm", "SPACE", 2, 2, space_rm}};
 
 static int space_run(struct cli_args *args) {
     struct space_command c = {.args = args};
@@ -234,7 +235,7 @@ static int space_run(struct cli_args *args) {
     if (verb->run != space_rm) {
         (void)cli_check_options(args, "without 'rm'", 0, cli_given(args, "all"));
     }
-    if (cli_expect_operands(args, verb->operands_min, verb->operands_max) == CLI_STOP) {
+    if (cli_need_operands(args, verb->operands_min, verb->operands_max, verb->wanted) == CLI_STOP) {
         return args->exit;
     }
     if (space_args_check_name(args, c.space) == CLI_STOP) {

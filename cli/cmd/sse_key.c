@@ -197,7 +197,7 @@ static int sse_key_run(struct cli_args *args) {
     }
 
     const int operands = rewraps ? 2 : 3;
-    if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
+    if (cli_need_operands(args, operands, operands, rewraps ? "FILE" : "FILE NAME") == CLI_STOP) {
         return args->exit;
     }
     struct sse_key_command c = {.path = args->operands[1], .name = rewraps ? NULL : args->operands[2]};

@@ -126,7 +126,7 @@ static int stat_run(struct cli_args *args) {
     if (cli_given(args, "version") && cli_given(args, "at")) {
         return cli_refuse(args, "stat: give either --version or --at");
     }
-    if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
+    if (cli_need_operands(args, 1, 1, "NAME") == CLI_STOP) {
         return args->exit;
     }
     if (names_read_stored(args, args->operands[0], stored, &name) == CLI_STOP) {

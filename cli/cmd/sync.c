@@ -49,6 +49,14 @@ static int check_status_options(struct cli_args *args, struct sync_command *c) {
     return cli_expect_operands(args, 0, 1);
 }
 
+static const char *wanted_operands(const struct sync_command *c) {
+    if (c->mirror.two_way) {
+        return "DIRECTORY [FOLDER]";
+    }
+    return c->has_folders ? "SOURCE TARGET, two stored folders"
+                          : "DIRECTORY FOLDER, a local directory and a stored folder";
+}
+
 static int sync_read_options(struct cli_args *args, struct sync_command *c) {
     struct tree_options *options = &c->tree;
     struct plan_options *plan = &options->plan;
@@ -82,7 +90,7 @@ static int sync_read_options(struct cli_args *args, struct sync_command *c) {
     if (tree_options_finish(args, options, true) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (cli_expect_operands(args, c->mirror.two_way ? 1 : 2, 2) == CLI_STOP) {
+    if (cli_need_operands(args, c->mirror.two_way ? 1 : 2, 2, wanted_operands(c)) == CLI_STOP) {
         return CLI_STOP;
     }
 

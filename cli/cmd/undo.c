@@ -74,7 +74,8 @@ static int undo_run(struct cli_args *args) {
     if (!recursive && cli_given(args, "dry-run since removal")) {
         return cli_refuse(args, "undo: each of --dry-run, --since and --removal requires -r");
     }
-    if (cli_expect_operands(args, 1, recursive || versioned || timed ? 1 : args->argc) == CLI_STOP) {
+    if (cli_need_operands(args, 1, recursive || versioned || timed ? 1 : args->argc, "NAME, or FOLDER with -r") ==
+        CLI_STOP) {
         return args->exit;
     }
     if (!recursive) {

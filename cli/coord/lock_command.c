@@ -56,7 +56,7 @@ int lock_command_parse(struct lock_command *c, struct cli_args *args) {
 }
 
 int lock_command_take_name(struct lock_command *c, int least, int most, int index) {
-    if (cli_expect_operands(c->args, least, most) == CLI_STOP) {
+    if (cli_need_operands(c->args, least, most, least - index > 1 ? "NAME TOKEN" : "NAME") == CLI_STOP) {
         return CLI_STOP;
     }
     c->name = c->args->operands[index];

@@ -137,35 +137,27 @@ int cli_finish_output(void) {
     return CLI_FAILED;
 }
 
-/* The synopsis shows which operands each form of the command takes. */
-static int refuse_too_few(struct cli_args *args) {
-    cli_error("%s: too few arguments; the usage is:", args->command->name);
-    for (const char *line = args->command->synopsis; *line != '\0';) {
-        const int size = (int)strcspn(line, "\n");
-        cli_print_line(stderr, "%.*s", size, line);
-        line += size + (line[size] == '\n');
-    }
-    args->exit = CLI_USAGE;
-    return CLI_STOP;
-}
-
-int cli_expect_operands(struct cli_args *args, int least, int most) {
+int cli_need_operands(struct cli_args *args, int least, int most, const char *wanted) {
     CHECK(least <= most);
     if (args->operand_count >= least && args->operand_count <= most) {
         return CLI_END;
     }
     if (args->operand_count < least) {
-        return refuse_too_few(args);
+        return cli_refuse(args, "%s: too few arguments: expected %s", args->command->name, wanted);
     }
     const char *advice = habit_of_operand(args->command->name, args->operands[0]);
     return cli_refuse(args, "%s: too many arguments, starting with '%s'%s%s", args->command->name, args->operands[most],
                       advice ? "; " : "", advice ? advice : "");
 }
 
+int cli_expect_operands(struct cli_args *args, int least, int most) {
+    return cli_need_operands(args, least, most, "a further operand");
+}
+
 int cli_expect_member(struct cli_args *args, int least, int most, struct cli_member *ret_member) {
     uint64_t node = 0;
     *ret_member = (struct cli_member){0};
-    if (cli_expect_operands(args, least, most) == CLI_STOP) {
+    if (cli_need_operands(args, least, most, least > 1 ? "NODE SETTING=VALUE..." : "NODE") == CLI_STOP) {
         return CLI_STOP;
     }
 

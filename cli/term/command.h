@@ -95,7 +95,10 @@ struct cli_args {
     int exit;
 };
 
-/* Returns CLI_END if the number of operands is in range. Otherwise prints an error and returns CLI_STOP. */
+/* Returns CLI_END if the number of operands is in range. Otherwise prints an error and returns CLI_STOP.
+ * `wanted` names the required operands for that error, as in "DIRECTORY FOLDER". */
+int cli_need_operands(struct cli_args *args, int least, int most, const char *wanted);
+/* As cli_need_operands, where no operand can be missing. */
 int cli_expect_operands(struct cli_args *args, int least, int most);
 /* A member as users identify it: by number, or by a name that is looked up in the swarm. */
 struct cli_member {

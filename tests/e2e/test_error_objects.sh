@@ -35,12 +35,19 @@ refused 3 "remove 9: the swarm has no such node" "a missing node" shoal 1 remove
 refused 2 "'0': --weight takes a number from 1 to 1000" "a wrong weight" shoal 1 service register db 10.0.0.1:1 --weight 0
 refused 2 "'x': --pick takes weighted, .* or hash=KEY" "a wrong choice" shoal 1 service resolve db --pick x
 
-shows_usage() { # OPERANDS COMMAND [ARGUMENT...]
-    local operands=$1
-    shift
-    refused 2 "$1: too few arguments" "$* lacks an operand" shoal 1 "$@"
-    grep -q "^  shoal $1 .*$operands" "$work/stderr" || fail "$operands is not named: $(cat "$work/stderr")"
-}
-shows_usage "DIRECTORY FOLDER" sync directory
-shows_usage "get SPACE KEY" kv get app
-shows_usage "NODE" ok-to-stop
+while IFS='|' read -r wanted words <&3; do
+    # shellcheck disable=SC2086 # a list of words
+    refused 2 "too few arguments: expected $wanted" "$words" shoal 1 $words
+done 3<<END
+DIRECTORY FOLDER|sync directory
+DIRECTORY \\[FOLDER|sync --two-way
+SOURCE TARGET|sync --to-swarm offsite docs
+SPACE KEY|kv get app
+get, put, rm|kv
+BUCKET SETTING|bucket set docs
+NAME HOST:PORT|service register db
+SPACE SETTING|space set app
+NAME TOKEN|lock release nightly
+NODE;|ok-to-stop
+NODE SETTING|set 1
+END

@@ -114,7 +114,8 @@ static int reclaim_main(struct cli_args *args) {
     struct reclaim_run r = {.args = args};
     struct scratch_guard guard = {0};
     pthread_t thread;
-    if (cli_parse(args, &r.options) == CLI_STOP || cli_expect_operands(args, 1, COMBINE_SOURCES_MAX) == CLI_STOP ||
+    if (cli_parse(args, &r.options) == CLI_STOP ||
+        cli_need_operands(args, 1, COMBINE_SOURCES_MAX, "SOURCE, a data directory or a backup") == CLI_STOP ||
         check_options(args, &r.options) == CLI_STOP) {
         return args->exit;
     }
