@@ -148,11 +148,12 @@ bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
     return false;
 }
 
-/* The router from which the peer dials may forward the port that the peer announces. */
+/* The router from which the peer dials may forward the port that the peer announces. A name is left to work again,
+ * because it enters the table only when a member dials it. */
 bool address_at_source(const struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
     const struct link *in = peer->in[LANE_CONTROL];
-    const char *port = strrchr(peer->at->is.announced.addr, ':');
-    if (!in || in->path != PATH_DIRECT || !port) {
+    const char *announced = peer->at->is.announced.addr, *port = strrchr(announced, ':');
+    if (!in || in->path != PATH_DIRECT || !address_is_numeric(announced)) {
         return false;
     }
     const char *source = net_peer_name(in->conn);

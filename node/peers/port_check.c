@@ -2,10 +2,11 @@
  * member could still serve as a relay (I22). */
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/peers/internal.h"
 
 #define KNOWN_PER_MEMBER_MS 100 /* All members check the same few, so a large swarm keeps its results longer (I14). */
-#define CONNECT_MS 300          /* beyond two round trips */
+#define CONNECT_MS 200          /* beyond the expected time */
 
 static void conclude(struct peer *peer, bool is_closed) {
     peer->port.is_closed = is_closed;
@@ -23,6 +24,7 @@ static int check_opened(struct link *link, const struct hello *hello, const uint
         return ERR_AUTH;
     }
     conclude(peer, false);
+    peer->port.connect_ms = (uint32_t)(link->began_ms - peer->port.dialled_ms);
     link_close(link, NULL);
     return 0;
 }
@@ -39,21 +41,24 @@ static void check_closed(struct link *link, int status) {
 
 static const struct link_events check_events = {.opened = check_opened, .closed = check_closed};
 
-static void begin_check(struct peer *peer) {
+/* The session has the resolved address, so a slow name server does not count. */
+static void begin_check(struct peer *peer, const struct link *control) {
     struct peer_port *port = &peer->port;
+    port->dialled_ms = clock_now_ms(peer->peers->params.clock);
     port->is_overdue = false;
-    if (link_dial(peer->peers, peer->redial[LANE_CONTROL].addr, &check_events, &port->check) == 0) {
+    if (link_dial(peer->peers, net_peer_name(control->conn), &check_events, &port->check) == 0) {
         port->check->role = LINK_TRIAL;
         port->check->node = peer->node;
         memcpy(port->check->called, peer->dh, sizeof(peer->dh));
     }
 }
 
-/* Most routers drop the dial silently. The first call after the deadline does not conclude that, because this process
+/* Most routers drop the dial silently. The peer's kernel responds however slow its process is, but a full uplink
+ * delays that, as it did the last time. The first call after the deadline does not conclude that, because this process
  * may have been stalled, and has not polled the socket since. */
 static void watch_deadline(struct peer *peer, uint64_t now) {
     struct peer_port *port = &peer->port;
-    const uint64_t limit_ms = overload_timeout_ms(peer, CONNECT_MS + 2 * (uint64_t)peer->round_trip_ms);
+    const uint64_t limit_ms = CONNECT_MS + MAX(peer->round_trip_ms, 2 * (uint64_t)port->connect_ms);
     if (port->check->state != LINK_CONNECTING || now < port->check->began_ms + limit_ms) {
         return;
     }
@@ -78,7 +83,7 @@ bool peers_check_port(struct peers *p, uint32_t node) {
     if (port->check) {
         watch_deadline(peer, now);
     } else {
-        begin_check(peer);
+        begin_check(peer, control);
     }
     return port->check && !(port->is_closed && port->is_overdue);
 }

@@ -417,7 +417,6 @@ static void judge_removal(struct change *c, const struct census_sum *sum) {
     }
 }
 
-/* The members of a domain may stop if every group continues to serve all its data without a pause. */
 static bool takes_away(const struct change *c) {
     return c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
 }
@@ -463,6 +462,7 @@ static void last_facts_received(void *ctx, struct facts *facts) {
     }
 }
 
+/* The members of a domain may stop if every group continues to serve all its data without a pause. */
 static void judge_stop(struct change *c, const struct census_sum *sum) {
     const bool may_repeat = c->censuses < CHANGE_CENSUSES_MAX;
 

@@ -285,6 +285,45 @@ void scenario_homes_port_closes(struct script *s) {
     fixture_end(h.d);
 }
 
+/* Nodes 1 and 2 share a LAN, and call node 3 back. No pair needs a relay. */
+void scenario_homes_one_lan(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .detours = true});
+    struct homes h = {.d = d, .s = s, .count = 3};
+    for (uint32_t host = 1; host <= 2; host++) {
+        sim_host_set_router(node_of(&h, host)->host, 1);
+        sim_host_reset(node_of(&h, host)->host);
+    }
+    run_for(&h, SOON_MS);
+    script_require(s, s->failed || !dials_directly(&h, 3, 1), "node 3 cannot dial node 1");
+    script_expect(s, status_spares(&h, 1, 3), "the status needs a relay that no pair uses");
+    expect_survival(&h, 3);
+    fixture_end(d);
+}
+
+static bool has_majority(const void *homes) {
+    const struct homes *h = homes;
+    return node_of(h, 1)->ready && peers_majority(node_peers(node_of(h, 1)->node));
+}
+
+/* The table has their outer addresses, and all other addresses are outdated too. */
+void scenario_homes_move_in(struct script *s) {
+    struct homes h;
+    form(&h, s, 3, (const enum home_kind[]){HOME_FORWARDED, HOME_FORWARDED, HOME_FORWARDED});
+    expect_settled(&h, SETTLED_MS, "the joins");
+    sim_enable_lan(h.d->stage.swarm.sim);
+    for (uint32_t host = 1; host <= 3; host++) {
+        fixture_crash(h.d, host, SIM_CRASH_POWER);
+        fixture_readdress(h.d, host, HOMES_MAX + host);
+        change_outer(&h, host);
+        sim_host_set_router(node_of(&h, host)->host, 1);
+    }
+    for (uint32_t host = 1; host <= 3; host++) {
+        fixture_start(h.d, host);
+    }
+    script_expect(s, fixture_run_until(h.d, SETTLED_MS, has_majority, &h), "the nodes of one LAN stay apart");
+    fixture_end(h.d);
+}
+
 static bool lists_second(const void *homes) {
     const struct homes *h = homes;
     return !member_behind_nat(members_find(node_members(node_of(h, 2)->node), node_of(h, 2)->number));

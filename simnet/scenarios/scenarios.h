@@ -146,6 +146,8 @@
     X(homes_nights, "homes-nights", "I12, the routers of three homes get new addresses in turn")                       \
     X(homes_port_closes, "homes-port-closes", "I22, a port closes while its sessions stay open")                       \
     X(homes_relay_lost, "homes-relay-lost", "I12, another home takes over from the only open one")                     \
+    X(homes_one_lan, "homes-one-lan", "I22, two closed nodes that dial each other need no relay")                      \
+    X(homes_move_in, "homes-move-in", "I12, nodes with outer addresses move to one LAN")                               \
     X(homes_drawn, "homes-drawn", "I22, homes survive each loss that the status or ok-to-stop allows")                 \
     X(join_unreachable, "join-unreachable", "I12, a joining node cannot be dialled at its advertised address")         \
     X(join_called_back_again, "join-called-back-again",                                                                \

@@ -118,35 +118,59 @@ static bool has_sole_relays(const struct roster *r, const struct facts *facts, s
     return !has_other;
 }
 
-static bool is_undialled(const struct roster *r, const struct facts *facts, struct member_domain except,
-                         uint32_t node) {
+/* ---- the members that cannot be dialled ---- */
+
+/* Whether `from`, or any member if that is 0, has reported that it cannot dial `to`. */
+static bool is_undialled(const struct facts *facts, uint32_t from, uint64_t to) {
     for (uint32_t i = 0; i < facts->count; i++) {
         const struct fact *fact = &facts->items[i];
-        if (fact->kind == FACT_UNDIALLED && fact->other == node && !members_in_domain(r->members, except, fact->node)) {
+        if (fact->kind == FACT_UNDIALLED && fact->other == to && (from == 0 || fact->node == from)) {
             return true;
         }
     }
     return false;
 }
 
+static bool is_valid_report(const struct roster *r, const struct fact *fact, struct member_domain except) {
+    if (fact->kind != FACT_UNDIALLED || fact->node > MEMBERS_MAX || fact->other > MEMBERS_MAX) {
+        return false;
+    }
+    return !members_in_domain(r->members, except, fact->node) &&
+           !members_in_domain(r->members, except, (uint32_t)fact->other);
+}
+
+static bool is_listed_behind_nat(const struct roster *r, uint32_t node) {
+    const struct member *row = members_find(r->members, node);
+    return row && member_behind_nat(row);
+}
+
 struct nat_relays nat_open_relays(const struct roster *r, const struct facts *facts, struct member_domain except) {
+    bool needs_relay[MEMBERS_MAX + 1] = {0}, is_useless[MEMBERS_MAX + 1] = {0};
     struct nat_relays relays = {0};
-    uint32_t undialled = 0, behind_nat = 0;
-    for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *row = members_at(r->members, i);
-        if (row->state == MEMBER_GONE || members_in_domain(r->members, except, row->node)) {
-            continue;
-        }
-        if (member_behind_nat(row)) {
-            behind_nat++;
-        } else if (is_undialled(r, facts, except, row->node)) {
-            undialled++;
-        } else if (relays.count < NAT_RELAYS_MAX && peers_alive(r->params.peers, row->node)) {
-            relays.nodes[relays.count++] = row->node;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (is_valid_report(r, fact, except) &&
+            (is_listed_behind_nat(r, fact->node) || is_undialled(facts, (uint32_t)fact->other, fact->node))) {
+            needs_relay[fact->node] = needs_relay[fact->other] = true;
         }
     }
-    if (undialled > 0 && undialled + behind_nat > 1) {
-        relays.dependants = undialled + behind_nat;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (is_valid_report(r, fact, except) && needs_relay[fact->node]) {
+            is_useless[fact->other] = true;
+        }
+    }
+
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (row->node > MEMBERS_MAX || members_in_domain(r->members, except, row->node)) {
+            continue;
+        }
+        relays.dependants += needs_relay[row->node];
+        const bool is_open = !member_behind_nat(row) && !is_useless[row->node];
+        if (is_open && relays.count < NAT_RELAYS_MAX && peers_alive(r->params.peers, row->node)) {
+            relays.nodes[relays.count++] = row->node;
+        }
     }
     return relays;
 }
@@ -160,7 +184,7 @@ uint32_t nat_find_silent(const struct roster *r, const struct facts *facts, stru
         if (row->state == MEMBER_GONE || members_in_domain(r->members, except, row->node)) {
             continue;
         }
-        has_closed |= member_behind_nat(row) || is_undialled(r, facts, (struct member_domain){0}, row->node);
+        has_closed |= member_behind_nat(row) || is_undialled(facts, 0, row->node);
         if (!facts_find(facts, FACT_USABLE, row->node) && peers_reaches(r->params.peers, row->node)) {
             silent = row->node;
         }
@@ -190,7 +214,7 @@ uint32_t nat_reported_dependants(const struct roster *r, const struct facts *fac
  * node that has detected either still announces its address. A relayed session shows that both ends are closed. */
 static const char *closed_address(const struct roster *r, const struct facts *facts, const struct member *row) {
     struct peers_connection connection;
-    if (is_undialled(r, facts, (struct member_domain){0}, row->node)) {
+    if (is_undialled(facts, 0, row->node)) {
         return row->addr;
     }
     if (row->node == r->swarm.self) {

@@ -5,7 +5,7 @@
 #include "node/base/container.h"
 #include "node/swarm/join/nat_internal.h"
 
-#define WAIT_MAX_MS 500 /* half of the timeout of OP_FACTS */
+#define WAIT_MAX_MS 500 /* a part of the timeout of OP_FACTS */
 #define LOOK_MS 2
 #define MEMBERS_WITH_RELAY 3
 
@@ -14,6 +14,7 @@ struct port_wait {
     struct roster *roster;
     struct timer timer;
     uint64_t until_ms;
+    bool is_last;
     port_checks_cb *done;
     void *ctx;
 };
@@ -38,7 +39,7 @@ static bool needs_checks(const struct roster *r) {
     return count <= NAT_RELAYS_MAX;
 }
 
-/* All nodes check the first few, which are those that nat_open_relays counts. Returns whether a result is pending. */
+/* All nodes check the same few. Returns whether a result is pending. */
 static bool check_relays(const struct roster *r) {
     bool is_pending = false;
     unsigned count = 0;
@@ -66,7 +67,8 @@ static void wait_fire(struct timer *timer) {
     if (r->state == ROSTER_STOPPED) {
         return;
     }
-    if (check_relays(r) && now_ms < w->until_ms) {
+    if (check_relays(r) && !w->is_last) {
+        w->is_last = now_ms >= w->until_ms; /* After a stall, one more look concludes. */
         timer_start(r->params.timers, timer, now_ms + LOOK_MS);
         return;
     }
