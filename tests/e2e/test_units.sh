@@ -15,6 +15,8 @@ expect 0 "systemd loads the units" systemd-analyze verify --man=no ./shoal-backu
     ./shoal-user.service
 ! grep -h shoal- "$work/stdout" "$work/stderr" || fail "systemd warns of a unit"
 
+! grep -l '^Restart=' "$units"/*.service* | xargs grep -Lx StartLimitIntervalSec=0 | grep . || fail "systemd gives up on these units"
+
 expand() { # UNIT_FILE INSTANCE [ENVIRONMENT_FILE]: the file "words" gets the arguments
     run python3 -B "$e2e/unit_command.py" "$@"
     [ "$status" -ne 77 ] || skip "systemd's library is not installed"
