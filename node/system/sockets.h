@@ -2,6 +2,7 @@
 #ifndef SHOAL_SYSTEM_SOCKETS_H
 #define SHOAL_SYSTEM_SOCKETS_H
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -17,6 +18,8 @@ void sys_tcp_limit_unsent(int fd, int bytes);
 size_t sys_tcp_listen_queue(int fd);
 /* Stops multicasts from interfaces on which only other programs have joined the group. */
 void sys_udp_only_joined_groups(int fd);
+/* Whether an address of this machine has outlived its preferred lifetime (RFC 4862 §5.5.4). */
+bool sys_ipv6_is_deprecated(const struct in6_addr *address);
 
 /* The sent bytes that the other end has not acknowledged. */
 size_t sys_socket_undelivered(int fd);

@@ -9,6 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "node/system/sockets.h"
 #include "node/uv/net_internal.h"
 
 #define DOCKER_ID_DIGITS 12
@@ -29,6 +30,10 @@ static int address_rank(const struct ifaddrs *interface, bool v6_too) {
     struct sockaddr_in6 in6;
     memcpy(&in6, interface->ifa_addr, sizeof(in6));
     if (IN6_IS_ADDR_LINKLOCAL(&in6.sin6_addr)) {
+        return RANK_NONE;
+    }
+    /* After a provider has changed the prefix, the old address stays for hours, but nothing is routed to it. */
+    if (sys_ipv6_is_deprecated(&in6.sin6_addr)) {
         return RANK_NONE;
     }
     return RANK_V6;

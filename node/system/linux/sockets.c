@@ -1,11 +1,17 @@
 #include "node/system/sockets.h"
 
+#include <linux/if_addr.h>
 #include <linux/sockios.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+
+#include "crypto/digest.h"
 
 /* The result is all zeros after a failure. */
 static struct tcp_info read_info(int fd) {
@@ -34,6 +40,25 @@ size_t sys_tcp_listen_queue(int fd) {
 
 void sys_udp_only_joined_groups(int fd) {
     (void)setsockopt(fd, IPPROTO_IP, IP_MULTICAST_ALL, &(int){0}, sizeof(int));
+}
+
+/* getifaddrs(3) omits the flags. A line has the address, the interface's number, the prefix length, the scope, the
+ * flags and the interface's name. */
+bool sys_ipv6_is_deprecated(const struct in6_addr *address) {
+    char wanted[HEX_SIZE(sizeof(*address))], listed[sizeof(wanted)], flags[9];
+    bool is_deprecated = false;
+    FILE *file = fopen("/proc/net/if_inet6", "re");
+    if (!file) {
+        return false;
+    }
+    hex_encode(address->s6_addr, sizeof(*address), wanted);
+    while (fscanf(file, "%32s %*s %*s %*s %8s %*s", listed, flags) == 2) {
+        if (strcmp(listed, wanted) == 0) {
+            is_deprecated = strtoul(flags, NULL, 16) & IFA_F_DEPRECATED;
+        }
+    }
+    (void)fclose(file);
+    return is_deprecated;
 }
 
 size_t sys_socket_undelivered(int fd) {

@@ -35,6 +35,11 @@ void sys_udp_only_joined_groups(int fd) {
     (void)fd;
 }
 
+bool sys_ipv6_is_deprecated(const struct in6_addr *address) {
+    (void)address;
+    return false;
+}
+
 size_t sys_socket_undelivered(int fd) {
     (void)fd;
     return 0;
