@@ -225,7 +225,7 @@ target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_datadir shoal_recovery sh
                       PRIVATE shoal_options PkgConfig::JANSSON)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS}
                            ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS} ${NGHTTP2_INCLUDE_DIRS} ${LDNS_INCLUDE_DIRS}
-                           ${GNUTLS_INCLUDE_DIRS})
+                           ${GNUTLS_INCLUDE_DIRS} ${MINIUPNPC_INCLUDE_DIRS})
 include(cli/source_commit.cmake)
 if("EXPAT" IN_LIST required)
   target_link_libraries(shoal_cli PRIVATE PkgConfig::EXPAT)

@@ -5,7 +5,7 @@
 build_packages='gcc libc6-dev cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev libc-ares-dev
     libcbor-dev libjansson-dev libbsd-dev libssl-dev libzstd-dev libutf8proc-dev uthash-dev
     libcurl4-openssl-dev libmicrohttpd-dev libgnutls28-dev libexpat1-dev libfuse3-dev libarchive-dev libjs-chart.js
-    libldns-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler'
+    libldns-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler libminiupnpc-dev libnatpmp-dev'
 build_programs='cmake ninja pkg-config awk'
 [ -n "${CC:-}" ] || build_programs="cc $build_programs"
 

@@ -5,6 +5,7 @@
 #include "cli/term/command.h"
 #include "cli/cmd/complete.h"
 #include "cli/cmd/help.h"
+#include "cli/router/router.h"
 #include "cli/term/habits.h"
 #include "cli/term/run.h"
 #include "crypto/count_of.h"
@@ -74,6 +75,9 @@ int main(int argc, char **argv) {
     /* Disable core dumps: keys, tickets and user data are in too many places to exclude them page by page. This also
      * keeps other processes of the same user from reading the memory; root still can, with a debugger. */
     sys_forbid_core_dumps();
+    if (argc == 3 && strcmp(argv[1], ROUTER_MAPPER_COMMAND) == 0) {
+        return router_mapper_main(argv[2]);
+    }
     const char *unfinished = NULL;
     if (argc > 2 && strcmp(argv[1], "__complete") == 0) {
         unfinished = argv[2];

@@ -11,6 +11,9 @@ shoal_find_library(NGHTTP2 libnghttp2>=1.41 libnghttp2-dev)
 shoal_find_library(LDNS ldns>=1.7.1 libldns-dev)
 shoal_find_library(FUSE fuse3>=3.8 libfuse3-dev)
 shoal_find_library(ARCHIVE libarchive>=3.4 libarchive-dev)
+shoal_find_library(MINIUPNPC miniupnpc>=2.1 libminiupnpc-dev)
+find_file(NATPMP_HEADER natpmp.h) # Debian 12 has no pkg-config file for it.
+shoal_note_file(NATPMP "${NATPMP_HEADER}" "libnatpmp (Debian: libnatpmp-dev)")
 
 shoal_find_library(PROTOBUF_C libprotobuf-c>=1.3 libprotobuf-c-dev)
 find_program(PROTOC_C protoc-c)
@@ -134,6 +137,7 @@ shoal_part(WEB "the dashboard" COMMANDS web share NEEDS ${s3_needs} ARCHIVE CHAR
 shoal_part(ETCD "the etcd gateway" LINUX_ONLY COMMANDS etcd NEEDS ${http_needs} NGHTTP2 PROTOBUF_C PROTOC_C
            SOURCES gateways/etcd/*.c gateways/etcd/grpc/*.c gateways/http/*.c gateways/stop/*.c)
 shoal_part(DNS "the DNS gateway" LINUX_ONLY COMMANDS dns NEEDS ${http_needs} LDNS SOURCES gateways/dns/*.c gateways/http/*.c)
+shoal_part(ROUTER "--advertise router" LINUX_ONLY NEEDS MINIUPNPC NATPMP SOURCES router/*.c)
 if("S3" IN_LIST present_parts)
   set(SHOAL_WITH_HTTP ON) # for `shoal serve check`
 endif()
@@ -150,6 +154,9 @@ if("HTTP" IN_LIST present_parts)
   list(FILTER cli_sources EXCLUDE REGEX "/cli/cmd/absent/http\\.c$")
 else()
   list(FILTER cli_sources EXCLUDE REGEX "/cli/gateways/http/metrics_server\\.c$")
+endif()
+if("ROUTER" IN_LIST present_parts)
+  list(FILTER cli_sources EXCLUDE REGEX "/cli/cmd/absent/router\\.c$")
 endif()
 if("S3" IN_LIST present_parts OR "WEB" IN_LIST present_parts)
   list(FILTER cli_sources EXCLUDE REGEX "/cli/cmd/absent/s3\\.c$")

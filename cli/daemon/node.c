@@ -28,6 +28,7 @@
 #include "cli/daemon/log_line.h"
 #include "cli/daemon/node_options.h"
 #include "cli/proc/notify.h"
+#include "cli/router/router.h"
 #include "node/datadir/resolver.h"
 #include "cli/coord/registration.h"
 #include "node/datadir/machine_id.h"
@@ -69,6 +70,7 @@ struct host {
     struct uv_world world;
     struct disk *disk;
     struct node *node;
+    struct router *router; /* NULL without --advertise router */
     struct descriptors files;
     struct deleted_files deleted;
     bool has_identity, has_world;
@@ -628,6 +630,7 @@ static enum member_role role_at_joining(const struct node_options *o) {
 }
 
 static int host_start_node(struct host *h) {
+    const bool has_fixed_address = h->options.advertise[0] != '\0' && !h->router;
     struct node_params params = {
         .net = h->world.net,
         .clock = h->world.clock,
@@ -636,7 +639,7 @@ static int host_start_node(struct host *h) {
         .identity = &h->identity,
         .aesgcm = noise_aesgcm_available(),
         .listen = h->options.listen,
-        .advertise = h->options.advertise[0] != '\0' ? h->options.advertise : NULL,
+        .advertise = has_fixed_address ? h->options.advertise : NULL,
         .seeds = h->options.peers,
         .seed_count = h->options.peer_count,
         .local = h->local,
@@ -688,6 +691,26 @@ static int host_start_node(struct host *h) {
     return rc;
 }
 
+static void host_on_router_attempted(void *ctx) {
+    struct host *h = ctx;
+    if (host_start_node(h) != 0) {
+        h->failed = true;
+        uv_world_stop(&h->world);
+    }
+}
+
+/* The node starts after the first attempt, so that its join, its first ticket and its `ready:` line have the address.
+ */
+static int host_open_router(struct host *h, uint16_t port) {
+    const struct router_params params = {
+        .world = &h->world, .log = &h->log, .port = port, .attempted = host_on_router_attempted, .ctx = h};
+    const int rc = router_open(&params, &h->router);
+    if (rc != 0) {
+        cli_error("cannot start the node: %s; %s", err_text(rc), report_next_step(rc));
+    }
+    return rc;
+}
+
 static int host_open_parts(struct host *h, const char *path) {
     h->resources = sys_resources();
     TRY(host_budget_descriptors(h));
@@ -705,6 +728,10 @@ static int host_open(struct host *h, const char *path) {
     if (rc != 0) {
         return rc;
     }
+    const uint16_t router_port = node_options_router_port(&h->options);
+    if (router_port != 0) {
+        return host_open_router(h, router_port);
+    }
     return host_start_node(h);
 }
 
@@ -712,6 +739,9 @@ static int host_open(struct host *h, const char *path) {
 static void host_close(struct host *h) {
     if (h->node) {
         node_stop(h->node);
+    }
+    if (h->router) {
+        router_close(h->router);
     }
     if (h->disk) {
         uv_disk_close(h->disk, host_on_disk_closed, h);
@@ -728,6 +758,9 @@ static void host_close(struct host *h) {
     }
     if (h->node) {
         node_free(h->node);
+    }
+    if (h->router) {
+        router_free(h->router);
     }
     if (h->has_identity) {
         identity_release(&h->identity);

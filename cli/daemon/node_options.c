@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "cli/router/router.h"
 #include "cli/term/parse.h"
 #include "node/text/pasted_ticket.h"
 #include "cli/daemon/enrol_options.h"
@@ -39,9 +40,15 @@ static const char *read_listen(struct node_options *o, const char *value) {
 
 static const char *read_advertise(struct node_options *o, const char *value) {
     struct net_addr addr;
-    bool usable = net_addr_parse(value, &addr) == 0 && addr.port_number != 0 && !net_addr_is_wildcard(&addr);
-    if (strlen(value) >= sizeof(o->advertise) || !(usable || strcmp(value, MEMBER_ADDR_NONE) == 0)) {
-        return "expected the HOST:PORT at which other nodes reach this node, or none for a node behind NAT";
+    const bool is_router = strcmp(value, ROUTER_WORD) == 0;
+    if (is_router && router_absence()) {
+        return router_absence();
+    }
+    const bool is_word = is_router || strcmp(value, MEMBER_ADDR_NONE) == 0;
+    const bool usable = net_addr_parse(value, &addr) == 0 && addr.port_number != 0 && !net_addr_is_wildcard(&addr);
+    if (strlen(value) >= sizeof(o->advertise) || !(usable || is_word)) {
+        return "expected the HOST:PORT at which other nodes reach this node, router to let a home router forward a "
+               "port, or none for a node behind NAT";
     }
     copy_member_address(value, o->advertise);
     return NULL;
@@ -256,7 +263,8 @@ const struct cli_option node_option_table[] = {
     {"advertise", 0, "HOST:PORT",
      "Publish this address to other nodes, such as a forwarded port. Default: the --listen address or, for a "
      "wildcard, the machine's first address that is not loopback. If no member can connect to that default, the node "
-     "joins as one behind NAT. With 'none' it is never dialled.",
+     "joins as one behind NAT. With 'router' it opens a port to the internet in the home router, by NAT-PMP, PCP or "
+     "UPnP. With 'none' it is never dialled.",
      SETTING(read_advertise, 0)},
     {"peer", 0, "HOST:PORT",
      "Look for the swarm at this address too (up to 4 times; remembered). Needed only if this node and the others "
@@ -460,6 +468,27 @@ void node_options_init(struct node_options *o) {
     o->out_after_ms = OUT_AFTER_DEFAULT_MS;
 }
 
+uint16_t node_options_router_port(const struct node_options *o) {
+    struct net_addr addr;
+    if (strcmp(o->advertise, ROUTER_WORD) != 0 || net_addr_parse(o->listen, &addr) != 0) {
+        return 0;
+    }
+    return net_addr_is_wildcard(&addr) ? addr.port_number : 0;
+}
+
+int node_options_check_router(struct cli_args *args, const struct node_options *o) {
+    if (strcmp(o->advertise, ROUTER_WORD) != 0) {
+        return CLI_END;
+    }
+    if (node_options_router_port(o) == 0) {
+        return cli_refuse(args, "--advertise router needs a fixed port on all addresses: use --listen :7440");
+    }
+    if (o->enrol.peer_count > 0) {
+        return cli_refuse(args, "--advertise router cannot match an entry of --peers: join with a ticket instead");
+    }
+    return CLI_END;
+}
+
 int node_options_expect_end(struct cli_args *args) {
     if (args->operand_count > 0 && pasted_ticket_is_secret(args->operands[0])) {
         return cli_refuse(args, "%s: give a ticket with --join", args->command->name);
@@ -503,6 +532,9 @@ int node_options_read(struct cli_args *args, struct node_options *out) {
         result = read_environment(args, out);
     }
     advertise_name(out);
+    if (result == CLI_END) {
+        result = node_options_check_router(args, out);
+    }
     if (result != CLI_END) {
         return result;
     }

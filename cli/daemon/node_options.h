@@ -17,7 +17,7 @@ struct node_options {
     char listen[MEMBER_ADDR_SIZE];
     const char *peers[PEERS_ADDRS]; /* point into argv or into `config` */
     uint32_t peer_count;
-    char advertise[MEMBER_ADDR_SIZE]; /* "": use an address of the machine's interfaces */
+    char advertise[MEMBER_ADDR_SIZE]; /* "": use an address of the machine's interfaces; or ROUTER_WORD */
     struct member_settings settings;  /* only those that were given */
     char host[MEMBER_HOST_SIZE];      /* "": derive it from the machine id */
     uint32_t arcs, replicas;          /* that the swarm must have; 0: any */
@@ -44,6 +44,8 @@ extern const struct cli_option node_option_table[];
  * and returns CLI_STOP. Call node_options_release() in either case. */
 int node_options_read(struct cli_args *args, struct node_options *out);
 void node_options_release(struct node_options *o); /* wipes the ticket and the swarm secret */
+/* The port that the router must forward, or 0 without --advertise router. */
+uint16_t node_options_router_port(const struct node_options *o);
 
 /* The steps of node_options_read(), for a command that passes options on to a node. Results are the same. */
 void node_options_init(struct node_options *o);
@@ -51,6 +53,8 @@ void node_options_init(struct node_options *o);
 cli_reader node_options_set;
 /* Applies o->config. Its `data` goes to args->dir unless -d was given. */
 int node_options_apply_config(struct cli_args *args, struct node_options *o);
+/* Refuses the options that contradict --advertise router. */
+int node_options_check_router(struct cli_args *args, const struct node_options *o);
 /* Refuses any operand, without repeating a ticket in the error. */
 int node_options_expect_end(struct cli_args *args);
 

@@ -256,7 +256,10 @@ static bool merge_config(struct setup *s) {
                   s->system.instance);
         return false;
     }
-    return node_options_apply_config(s->args, &s->node) == CLI_END;
+    if (node_options_apply_config(s->args, &s->node) != CLI_END) {
+        return false;
+    }
+    return node_options_check_router(s->args, &s->node) == CLI_END;
 }
 
 /* ---- founding and joining --------------------------------------------------------------------------------------- */
@@ -390,6 +393,10 @@ static void print_ports(const struct setup *s) {
 static void print_next_steps(const struct setup *s) {
     if (strcmp(s->node.advertise, MEMBER_ADDR_NONE) == 0) {
         puts("\nNo port needs to be open: this node connects to the others.");
+    } else if (node_options_router_port(&s->node) != 0) {
+        fputs("\nThe log shows whether the router forwards a port. If this machine has a firewall, open TCP ", stdout);
+        print_ports(s);
+        puts(" in it.");
     } else {
         fputs("\nOpen TCP ", stdout);
         print_ports(s);
@@ -769,7 +776,10 @@ static const struct cli_option options[] = {
      "in /var/lib/shoal-NAME. Needs --listen with a port of its own.",
      CLI_TEXT(struct setup, instance)},
     {"listen", 0, "HOST:PORT", "Accept connections from other nodes here (default: [::]:7440).", NODE_OPTION},
-    {"advertise", 0, "HOST:PORT", "Publish this address to other nodes, or 'none' behind NAT.", NODE_OPTION},
+    {"advertise", 0, "HOST:PORT",
+     "Publish this address to other nodes. Behind NAT, 'router' opens a port in the home router, and 'none' needs no "
+     "port.",
+     NODE_OPTION},
     {"peer", 0, "HOST:PORT", "Look for the swarm at this address too (up to 4 times).", NODE_OPTION},
     {"name", 0, "NAME", "Name the node (default: the host name).", NODE_OPTION},
     {"zone", 0, "ZONE", "Place the node in a failure zone, such as a room or a site.", NODE_OPTION},

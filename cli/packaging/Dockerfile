@@ -8,7 +8,8 @@ RUN dpkg --add-architecture "$TARGETARCH" && apt-get update && \
     packages='gcc make dpkg-dev cmake ninja-build file ca-certificates uthash-dev libjs-chart.js protobuf-c-compiler' && \
     for name in pkgconf libc6-dev libsodium-dev libuv1-dev liblmdb-dev libisal-dev libc-ares-dev libcbor-dev \
         libjansson-dev libbsd-dev libcurl4-openssl-dev libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev \
-        libutf8proc-dev libfuse3-dev libarchive-dev libldns-dev libnghttp2-dev libprotobuf-c-dev; do \
+        libutf8proc-dev libfuse3-dev libarchive-dev libldns-dev libnghttp2-dev libprotobuf-c-dev \
+        libminiupnpc-dev libnatpmp-dev; do \
         packages="$packages $name:$TARGETARCH"; done && \
     case $(dpkg --print-architecture):$TARGETARCH in \
         amd64:arm64) packages="$packages gcc-aarch64-linux-gnu qemu-user" ;; \

@@ -13,6 +13,11 @@ foreach(name libshoal0 libshoal-dev)
   install(FILES LICENSE DESTINATION share/doc/${name} RENAME copyright COMPONENT ${name} EXCLUDE_FROM_ALL)
 endforeach()
 
+# The name of miniupnpc's package ends with the version of its interface.
+find_file(MINIUPNPC_HEADER miniupnpc/miniupnpc.h HINTS ${MINIUPNPC_INCLUDE_DIRS} REQUIRED)
+file(STRINGS ${MINIUPNPC_HEADER} miniupnpc_api REGEX "^#define MINIUPNPC_API_VERSION")
+string(REGEX MATCH "[0-9]+" miniupnpc_api "${miniupnpc_api}")
+
 configure_file(${packaging}/cpack.cmake.in ${packaging_out}/cpack.cmake @ONLY)
 add_custom_target(package
   COMMAND ${CMAKE_CPACK_COMMAND} --config ${packaging_out}/cpack.cmake -G DEB

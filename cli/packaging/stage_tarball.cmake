@@ -56,7 +56,8 @@ list(TRANSFORM CPACK_SHOAL_LIBRARIES REPLACE ".*/" "" OUTPUT_VARIABLE linked)
 set(shared ${linked})
 list(FILTER shared EXCLUDE REGEX "\\.a$")
 add_libraries(${lib} ${lib}/fallback ${shared} libmicrohttpd.so.12)
-add_libraries(${lib}/fallback ${lib}/fallback libcrypto.so.3 libcurl.so.4 libldns.so.3 libnghttp2.so.14 libfuse3.so)
+add_libraries(${lib}/fallback ${lib}/fallback libcrypto.so.3 libcurl.so.4 libldns.so.3 libnghttp2.so.14 libfuse3.so
+              libminiupnpc.so libnatpmp.so.1)
 
 # dpkg knows a library below either /lib or /usr/lib.
 get_property(patterns GLOBAL PROPERTY added)

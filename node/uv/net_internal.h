@@ -196,7 +196,8 @@ struct net {
     uint32_t turn_count;
     uint32_t listener_count;
     struct net_discovery discovery;
-    char *read_buffer; /* shared, because libuv delivers each read before it requests another buffer */
+    char mapped[NET_ADDRESS_SIZE]; /* the outer address that a router forwards to the PEER listener; "": none */
+    char *read_buffer;             /* shared, because libuv delivers each read before it requests another buffer */
     struct net_segment *spare[NET_SPARE_SEGMENTS];
     uint32_t spare_count;
 };
@@ -205,7 +206,7 @@ struct net {
 void net_on_timer(uv_timer_t *timer); /* handles the deadlines that have passed */
 
 /* net_self.c */
-int net_self_list(const struct net_addr *bound, struct net_addresses *out); /* as net_addresses() */
+int net_self_append(const struct net_addr *bound, struct net_addresses *list); /* as net_addresses() */
 void net_self_format(const struct sockaddr *sa, uint16_t port, char out[NET_ADDRESS_SIZE]);
 
 /* net_discovery.c */

@@ -12,6 +12,7 @@
 #include "crypto/minmax.h"
 #include "node/system/local_socket.h"
 #include "node/uv/net_internal.h"
+#include "node/uv/uv_ports_internal.h"
 
 static void conn_name_peer(struct net_conn *c) {
     struct sockaddr_storage sa;
@@ -262,10 +263,21 @@ static int find_bound_address(struct net *n, struct net_addr *out) {
     return 0;
 }
 
+void net_set_mapped(struct net *n, const char *address) {
+    CHECK(n->magic == NET_MAGIC && strlen(address) < sizeof(n->mapped));
+    memset(n->mapped, 0, sizeof(n->mapped));
+    memcpy(n->mapped, address, strlen(address));
+}
+
 int net_addresses(struct net *n, struct net_addresses *out) {
     struct net_addr bound;
     TRY(find_bound_address(n, &bound));
-    return net_self_list(&bound, out);
+    memset(out, 0, sizeof(*out));
+    out->has_mapped = n->mapped[0] != '\0';
+    if (out->has_mapped) {
+        memcpy(out->addrs[out->count++], n->mapped, sizeof(n->mapped));
+    }
+    return net_self_append(&bound, out);
 }
 
 int net_local_address(const struct net_conn *c, char out[NET_ADDRESS_SIZE]) {

@@ -156,11 +156,10 @@ static void add_others(const struct ifaddrs *interfaces, bool v6, uint16_t port,
     }
 }
 
-int net_self_list(const struct net_addr *bound, struct net_addresses *out) {
+int net_self_append(const struct net_addr *bound, struct net_addresses *list) {
     struct ifaddrs *interfaces;
-    memset(out, 0, sizeof(*out));
     if (!net_addr_is_wildcard(bound)) {
-        add_address(&bound->sa, bound->port_number, out);
+        add_address(&bound->sa, bound->port_number, list);
         return 0;
     }
     if (getifaddrs(&interfaces) != 0) {
@@ -170,10 +169,10 @@ int net_self_list(const struct net_addr *bound, struct net_addresses *out) {
     const bool v6 = bound->sa.sa_family == AF_INET6;
     const struct ifaddrs *best = find_best(interfaces, v6, bound->port_number);
     if (best) {
-        add_address(best->ifa_addr, bound->port_number, out);
-        add_others(interfaces, v6, bound->port_number, true, out);
-        add_others(interfaces, v6, bound->port_number, false, out);
+        add_address(best->ifa_addr, bound->port_number, list);
+        add_others(interfaces, v6, bound->port_number, true, list);
+        add_others(interfaces, v6, bound->port_number, false, list);
     }
     freeifaddrs(interfaces);
-    return out->count > 0 ? 0 : ERR_NOT_FOUND;
+    return list->count > 0 ? 0 : ERR_NOT_FOUND;
 }

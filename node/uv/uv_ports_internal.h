@@ -25,6 +25,7 @@ void net_limit(struct net *n, uint32_t conns_max, uint32_t locals_max);
 /* See uv_world_share_local(). */
 void net_share_local(struct net *n, gid_t group);
 void net_disable_discovery(struct net *n);
+void net_set_mapped(struct net *n, const char *address);
 void net_shut(struct net *n); /* no event is reported from here on */
 void net_free(struct net *n);
 

@@ -141,6 +141,11 @@ void uv_world_disable_discovery(struct uv_world *w) {
     net_disable_discovery(w->net);
 }
 
+void uv_world_set_mapped(struct uv_world *w, const char *address) {
+    CHECK(w->net);
+    net_set_mapped(w->net, address);
+}
+
 void uv_world_run(struct uv_world *w) {
     CHECK(w->loop && w->net);
     while (!w->stopping) {

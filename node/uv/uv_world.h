@@ -37,6 +37,8 @@ void uv_world_limit(struct uv_world *w, unsigned conns_max, unsigned locals_max)
 void uv_world_share_local(struct uv_world *w, gid_t group);
 /* Opens no UDP socket for discovery on the local network. Call before the node starts. */
 void uv_world_disable_discovery(struct uv_world *w);
+/* Puts an address that a router forwards to the node first in the list of net_addresses(). "" removes it. */
+void uv_world_set_mapped(struct uv_world *w, const char *address);
 /*
  * Calls `stop` on the loop at the first SIGTERM or SIGINT. A second signal exits at once, with status 128 plus its
  * number. Calls `hangup` at each SIGHUP. Call this at most once. ERR_NOMEM, ERR_IO.

@@ -24,6 +24,9 @@ etcd ETCD protobuf-c-compiler
 dns DNS libldns-dev
 END
 
+refused 2 'SHOAL_WITH_ROUTER=ON.*libminiupnpc-dev' "a node refuses to use a router" \
+    "$SHOAL" node -d "$work/1" --listen 127.0.0.1:0 --advertise router
+
 swarm 1 --arcs 8 --replicas 1
 mkdir "$work/source"
 echo text >"$work/source/file"
@@ -35,6 +38,6 @@ refused 2 SHOAL_WITH_HTTP=ON "a service refuses an HTTP check" \
 # This machine may have the optional libraries, so the compiler's records must show that it read none of them.
 ninja -C "$TOOLS" -t deps >"$work/headers"
 grep -q '/lmdb\.h$' "$work/headers" || fail "the build has no record of its headers"
-! grep -E '/(curl|gnutls|nghttp2|ldns|fuse3|protobuf-c)/|/include/(microhttpd|expat|archive)\.h$' "$work/headers" ||
+! grep -E '/(curl|gnutls|nghttp2|ldns|fuse3|protobuf-c|miniupnpc)/|/include/(microhttpd|expat|archive|natpmp)\.h$' "$work/headers" ||
     fail "the core includes a header of an optional library"
 ok "the core needs no optional library"

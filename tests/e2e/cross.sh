@@ -13,7 +13,7 @@ build=$(cd "${1:-$root/build/dev}" && pwd) || exit 1
 [ $# -eq 0 ] || shift
 [ $# -gt 0 ] || set -- arm64 s390x
 jobs=${JOBS:-$(nproc)}
-libraries='libc6-dev libsodium-dev libuv1-dev liblmdb-dev libisal-dev libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev libutf8proc-dev libfuse3-dev libarchive-dev libldns-dev libnghttp2-dev libprotobuf-c-dev libcmocka-dev uthash-dev'
+libraries='libc6-dev libsodium-dev libuv1-dev liblmdb-dev libisal-dev libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev libutf8proc-dev libfuse3-dev libarchive-dev libldns-dev libnghttp2-dev libprotobuf-c-dev libminiupnpc-dev libnatpmp-dev libcmocka-dev uthash-dev'
 
 trouble() {
     echo "FAIL  $*"

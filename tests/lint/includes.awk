@@ -92,13 +92,14 @@ BEGIN {
     allow("cli/gateways/etcd", "cli/gateways/etcd/grpc cli/gateways/stop")
     allow("cli/gateways/dns", "cli/gateways/http cli/coord")
     allow("cli/cmd/serve", "cli/gateways/s3 cli/coord cli/bucket")
-    allow("cli/cmd/absent", "cli/sync/watch cli/coord")
+    allow_privately("cli/router", "cli/term cli/proc node/uv")
+    allow("cli/cmd/absent", "cli/sync/watch cli/coord cli/router")
     allow_privately("cli/recovery", "node/recovery node/uv node/datadir cli/lib cli/backup cli/status")
     allow("cli/cmd/files", "cli/tree/copy")
     allow("cli/cmd", "cli/recovery cli/cmd/absent cli/sync/watch cli/cmd/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/cmd/bench cli/cmd/files cli/coord cli/backup")
     allow("cli", "cli/cmd")
-    allow("cli/daemon", "cli/recovery node/uv node/datadir node/datadir/import cli/lib cli/tree/copy cli/coord cli/status")
-    commands = "cli cli/curl cli/term cli/bucket cli/tree/plan cli/tree/disk cli/tree/list cli/tree/copy cli/sync cli/sync/twoway cli/sync/watch cli/coord cli/status cli/cmd/bench cli/backup cli/jobs cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/etcd/grpc cli/gateways/etcd cli/gateways/dns cli/cmd/serve cli/daemon cli/recovery cli/cmd cli/cmd/files"
+    allow("cli/daemon", "cli/router cli/recovery node/uv node/datadir node/datadir/import cli/lib cli/tree/copy cli/coord cli/status")
+    commands = "cli cli/curl cli/term cli/bucket cli/tree/plan cli/tree/disk cli/tree/list cli/tree/copy cli/sync cli/sync/twoway cli/sync/watch cli/coord cli/status cli/cmd/bench cli/backup cli/jobs cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/etcd/grpc cli/gateways/etcd cli/gateways/dns cli/cmd/serve cli/router cli/daemon cli/recovery cli/cmd cli/cmd/files"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/proc/descendants.c", "node/base/backoff.h")
@@ -146,7 +147,7 @@ BEGIN {
     allow("tests/bench", "node/uv simnet cli/lib cli/gateways/s3")
     may["node/store", "node/system"] = 1 # last, so that the logic above the store does not inherit it
 
-    foreign("^uv\\.h$", "node/system node/uv cli/lib cli/sync/twoway cli/sync/watch cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/etcd/grpc cli/gateways/etcd cli/cmd/serve tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/system node/uv cli/lib cli/sync/twoway cli/sync/watch cli/gateways/http cli/gateways/stop cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/etcd/grpc cli/gateways/etcd cli/cmd/serve cli/router tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^utf8proc\\.h$", "node/base cli/tree/plan cli/tree/copy cli/gateways/etcd")
     foreign("^lmdb\\.h$", "node/store tests/unit")
@@ -154,6 +155,7 @@ BEGIN {
     foreign("^sodium(\\.h|/)", "crypto node/system node/uv cli/gateways/http cli/gateways/s3 tests/unit tests/fuzz")
     foreign("^microhttpd\\.h$", "cli/gateways/http")
     foreign("^ldns/", "cli/gateways/dns")
+    foreign("^(miniupnpc/|natpmp\\.h$)", "cli/router")
     foreign("^nghttp2/", "cli/gateways/etcd/grpc tests/unit")
     foreign("^protobuf-c/", "cli/gateways/etcd/grpc cli/gateways/etcd tests/unit tests/fuzz")
     foreign("^(expat\\.h$|openssl/)", "cli/gateways/s3")

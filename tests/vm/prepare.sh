@@ -7,7 +7,7 @@ packages='linux-image-cloud-amd64 systemd-sysv dbus qemu-guest-agent sudo e2fspr
     containernetworking-plugins crun iproute2 awscli curl openssl bind9-dnsutils etcd-client'
 # The guest cannot download the dependencies of Shoal's package.
 libraries='adduser libbsd0 libc-ares2 libcbor0.8 libexpat1 libisal2 libjansson4 libldns3 liblmdb0 libmicrohttpd12
-    libnghttp2-14 libsodium23 libutf8proc2 libuv1 libzstd1'
+    libminiupnpc17 libnatpmp1 libnghttp2-14 libsodium23 libutf8proc2 libuv1 libzstd1'
 compose=$(command -v docker-compose)
 # shellcheck disable=SC2016 # apt expands it
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)

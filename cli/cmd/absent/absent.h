@@ -16,6 +16,7 @@
 
 extern const struct cli_option absent_options[];
 extern const char absent_http_message[];
+extern const char absent_router_message[];
 
 int absent_run(struct cli_args *args);
 bool command_is_absent(const struct cli_command *command);
