@@ -11,6 +11,7 @@
 #include "cli/term/rights_args.h"
 #include "crypto/errors.h"
 #include "crypto/ticket.h"
+#include "node/base/address_text.h"
 
 #define DAY_MS ((uint64_t)86400000)
 #define EXPIRES_MAX_MS (30 * DAY_MS)
@@ -100,6 +101,20 @@ static int revoke_ticket(struct shoal *shoal, const char *start) {
     return CLI_DONE;
 }
 
+/* A ticket with only loopback addresses is meant for this machine. */
+static bool has_only_private_addresses(const struct ticket *ticket) {
+    bool has_private = false;
+    for (uint32_t i = 0; i < ticket->host_count; i++) {
+        const char *addr = ticket->hosts[i].addr;
+        if (address_is_private(addr)) {
+            has_private = true;
+        } else if (!address_is_loopback(addr)) {
+            return false;
+        }
+    }
+    return has_private;
+}
+
 /* A ticket that goes to a file or a pipe stays off the screen. */
 static void print_use(const struct cli_args *args, const char *text) {
     char expiry[FORMAT_TIME_MAX];
@@ -112,6 +127,10 @@ static void print_use(const struct cli_args *args, const char *text) {
     cli_note("the ticket expires at %s. To use it, run this on the other machine:", expiry);
     fprintf(stderr, "    %s %s\n", ticket.for_client ? "shoal login" : command,
             isatty(STDOUT_FILENO) == 1 ? text : "TICKET");
+    if (has_only_private_addresses(&ticket)) {
+        cli_note("the ticket has only private addresses; to use it from another home, first give this node "
+                 "--advertise router (see homes.md in the manual), and then invite again");
+    }
     ticket_release(&ticket);
 }
 

@@ -190,7 +190,7 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_ADD_NODES] = "add {number} more; 'shoal invite' creates a ticket",
     [REMEDY_ADD_STEADY_NODE] = "run 'shoal set NODE role=steady' for a machine that stays on, or add a steady node",
     [REMEDY_OPEN_PORTS] =
-        "open {text}; behind NAT, forward a port and use --advertise, or add a node that the others can reach",
+        "open {text}; behind NAT, use --advertise router or forward it, or add a node that the others can reach",
     [REMEDY_ADD_HOSTS] = "if these are separate machines with one machine id, start each node with --host NAME; "
                          "otherwise add nodes on other machines",
     [REMEDY_NAME_HOST] = "restart the nodes of that machine, one at a time, with the same --host NAME",
