@@ -7,7 +7,7 @@ check_packages='libcmocka-dev jq curl python3 openssl xz-utils zstd rsync attr a
 check_programs='jq curl python3 openssl xz zstd rsync getfattr setfacl ip dig flock'
 test_packages='ccache binutils g++ git python3-venv btrfs-progs e2fsprogs ca-certificates python3-cbor2 dnsmasq-base lmdb-utils
     zsh fish mandoc bubblewrap strace logrotate'
-slow_packages='nftables faketime spin python3-prometheus-client debootstrap systemd-container procps dpkg-dev file
+slow_packages='nftables conntrack faketime spin python3-prometheus-client debootstrap systemd-container procps dpkg-dev file
     rclone restic fuse3 gocryptfs libaio-dev chromium musl-dev busybox-static exfat-fuse exfatprogs ntfs-3g mergerfs
     mkdocs mkdocs-material python3-pymdownx libfuse2 clang golang-go golang-etcd-server-dev vim nano'
 
