@@ -14,6 +14,8 @@ git -C "$top" rev-parse HEAD >/dev/null 2>&1 || skip "the sources are not a git 
 # shellcheck disable=SC2016 # apt expands it
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
 [ -n "$mirror" ] || skip "apt has no Debian mirror"
+# shellcheck source=tests/e2e/homes_lib.sh
+. "$e2e/homes_lib.sh"
 
 # The list in cli/manual/install.md, so that the page is tested too.
 build_packages=$(sed -n '/^sudo apt install build-essential/,/[^\\]$/p' "$top/cli/manual/install.md" |
@@ -48,8 +50,8 @@ booted() {
     init=$(pgrep -P "$container" -x systemd) && as_root 'systemctl is-active multi-user.target' >/dev/null 2>&1
 }
 
-boot() {
-    systemd-nspawn -q --register=no --keep-unit --private-network --console=read-only -b -D "$root" \
+boot() { # [NETWORK_OPTION]
+    systemd-nspawn -q --register=no --keep-unit "${1:---private-network}" --console=read-only -b -D "$root" \
         </dev/null >"$work/container.log" 2>&1 &
     container=$!
     wait_for 120 "systemd boots" booted
@@ -91,6 +93,29 @@ still_there() { # WHAT
 unit_has() { # UNIT PROPERTY VALUE
     [ "$(as_root "systemctl show --value -p $2 $1")" = "$3" ]
 }
+
+# The container moves into a home, whose router has one protocol after the other.
+check_router() { # WHAT
+    power_off
+    boot --network-namespace-path="/run/netns/$net-1"
+    expect 0 "$1: setup takes --advertise router" as_root 'shoal setup --advertise router; systemctl stop shoal'
+    for protocol in nat-pmp pcp upnp; do
+        echo "$protocol" >"$work/home1.features"
+        restart_router 1
+        as_root 'systemctl start shoal' || fail "$1: the node does not start"
+        wait_for 60 "$1: the sandboxed node maps a port by $protocol" maps 1 '7440 192.168.1.2:7440'
+        as_root 'systemctl stop shoal'
+        maps 1 '' || fail "$1: a stop leaves the mapping of $protocol"
+        unit_has shoal Result success || fail "$1: the node does not stop cleanly"
+    done
+    ok "$1: the sandboxed node opens and closes a port of the router"
+}
+
+has_restarted_often() { # USER
+    [ "$(as_user "$1" 'systemctl --user show --value -p NRestarts shoal')" -gt 40 ]
+}
+
+build_home 1
 
 # --- build ----------------------------------------------------------------------------------------------------------
 
@@ -144,6 +169,14 @@ expect 0 "a user enables the user unit" as_user carol \
 power_off
 boot
 wait_for 60 "the user's node starts without a login" as_root 'shoal cat -d /home/carol/.local/share/shoal kept'
+as_user carol 'mkdir .config/systemd/user/shoal.service.d; echo listen = 192.0.2.8:7440 >.config/shoal/node.conf
+    printf "[Service]\nRestartSec=10ms\n" >.config/systemd/user/shoal.service.d/hurry.conf
+    systemctl --user daemon-reload; systemctl --user restart --no-block shoal' || fail "configuring the user's node"
+wait_for 120 "the user unit keeps waiting for its address" has_restarted_often carol
+nsenter -t "$init" -n ip addr add 192.0.2.8/32 dev lo
+wait_for 60 "the user's node starts when its address arrives" as_root 'shoal cat -d /home/carol/.local/share/shoal kept'
+as_root 'loginctl disable-linger carol'
+check_router tarball
 
 # --- the package ----------------------------------------------------------------------------------------------------
 
@@ -252,3 +285,4 @@ unit_has shoal-backup@alice.timer ActiveState inactive || fail "the timer runs a
 quietly "purging the package" as_root 'dpkg -P shoal; [ ! -e /etc/shoal ]'
 quietly "installing again" as_root 'dpkg -i /out/next.deb; shoal setup'
 still_there "the file survives removal and purge"
+check_router package
