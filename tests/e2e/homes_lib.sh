@@ -48,11 +48,13 @@ load_rules() { # N
 flush ruleset
 table inet router {
     counter requests {}
+    chain by_hand {}
     chain mapped {}
     chain mapped_in {}
     chain mapped_out {}
     chain arrival {
         type filter hook prerouting priority -300
+        iifname "eth0" meta nfproto ipv4 fib daddr type != local drop comment "Neighbours still know an old address."
         iifname "bridge0" ip daddr { 192.168.1.1, 239.255.255.250 } counter name requests
         iifname "bridge0" meta nfproto ipv6 udp dport { 1900, 5351 } counter name requests
     }
@@ -69,6 +71,7 @@ table inet router {
     }
     chain prerouting {
         type nat hook prerouting priority -100
+        jump by_hand
         jump mapped_in
     }
     chain postrouting {
@@ -146,7 +149,15 @@ change_address() { # N
 }
 
 forward_port() { # N: as its owner would, in the router's settings
-    add_rule "$1" prerouting 'iifname "eth0" tcp dport 7440 dnat ip to 192.168.1.2'
+    add_rule "$1" by_hand 'iifname "eth0" tcp dport 7440 dnat ip to 192.168.1.2'
+}
+
+close_port() { # N: open connections stay
+    inside "r$1" nft flush chain inet router by_hand || fail "router $1 keeps its forward"
+}
+
+open_ipv6_port() { # N
+    add_rule "$1" mapped "ip6 daddr 2001:db8:$1::2 tcp dport 7440 accept"
 }
 
 mappings() { # N: a line "OUTER_PORT HOST:PORT" for each
@@ -212,6 +223,15 @@ build_home() { # N [FEATURE...]
     start_router "$n"
 }
 
+# The home is cut off, as in a power cut.
+disconnect_home() { # N
+    inside "r$1" nft 'add table inet off; add chain inet off forward { type filter hook forward priority -10; policy drop; }'
+}
+
+reconnect_home() { # N
+    inside "r$1" nft delete table inet off
+}
+
 # --- nodes ------------------------------------------------------------------------------------------------------------
 
 # Node N runs on machine N. A further node of that machine has a name such as Nb.
@@ -227,4 +247,17 @@ launch() { # N [ARGUMENT...]
 
 logs() { # N TEXT
     wait_for 120 "node $1 logs '$2'" grep -qF -- "$2" "$work/$1.log"
+}
+
+# The laptop of home N is a remote client on that home's LAN.
+laptop() { # N ARGUMENT...
+    local n=$1
+    shift
+    inside "l$n" env HOME="$work/laptop$n" XDG_CONFIG_HOME="$work/laptop$n" "$SHOAL" "$@"
+}
+
+add_laptop() { # N
+    mkdir "$work/laptop$1"
+    add_to_home "l$1" "$1" 192.168.1.9 || fail "no network"
+    laptop "$1" login "$(shoal "$1" invite --client)" >/dev/null || fail "the laptop of home $1 cannot log in"
 }
