@@ -15,6 +15,7 @@ enum {
     UPNP_INVALID_ARGS = 402,
     UPNP_CONFLICT = 718,
     UPNP_ONLY_PERMANENT_LEASES = 725,
+    UPNP_NO_PORT_MAPS_AVAILABLE = 728,
     UPNP_CONFLICT_WITH_OTHER_MECHANISM = 729,
 };
 
@@ -93,6 +94,7 @@ static enum router_status add_entry(const struct protocols *p, const struct upnp
     case 0:
         return ROUTER_MAPPED;
     case UPNP_CONFLICT:
+    case UPNP_NO_PORT_MAPS_AVAILABLE:
     case UPNP_CONFLICT_WITH_OTHER_MECHANISM:
         return ROUTER_PORT_TAKEN;
     case UPNP_ONLY_PERMANENT_LEASES:

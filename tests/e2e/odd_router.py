@@ -6,6 +6,7 @@ It forwards nothing, and prints a line for each change of its mappings. The kind
   manual     UPnP, with a forward of port 7440 that its owner has entered
   private    all protocols, with the address that a carrier's NAT has given it
   refusing   all protocols, but it permits no mapping
+  full       UPnP, without a free port
   silent     receives everything, and sends nothing
   slow       responds to a search, and then sends one byte a second
   endless    responds to a search, and then sends as fast as it can
@@ -68,6 +69,8 @@ def control(action: str, fields: dict[str, str]) -> dict[str, str]:
     if action == "AddPortMapping":
         if KIND == "refusing":
             return {"errorCode": "606"}
+        if KIND == "full":
+            return {"errorCode": "728"}
         if KIND == "permanent" and fields["NewLeaseDuration"] != "0":
             return {"errorCode": "725"}
         entries[port] = fields

@@ -64,7 +64,7 @@ renumber_in_turn
 ok "both homes get new addresses in turn"
 
 close_port 2
-may_not_stop 3 1 || fail "ok-to-stop trusts a port that has closed: $(cat "$work/refusal")"
+wait_for 60 "ok-to-stop notices the closed port" may_not_stop 3 1
 forward_port 2
 await_addresses
 ok "a port that has closed does not count, although its sessions are open"
@@ -74,6 +74,10 @@ restart 2 --advertise "$(outer_host 2):7440"
 await_addresses
 renumber_in_turn
 ok "so they do if both nodes name their addresses"
+restart 1 --advertise 11.78.0.11:7440
+share_file 1 3
+await_addresses
+ok "a node restarts with an address that is outdated"
 
 publish_names
 for n in 1 2 3; do

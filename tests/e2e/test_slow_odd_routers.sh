@@ -24,14 +24,14 @@ replace_router() { # N
 
 random_file "$work/file" 100000
 n=0
-for kind in permanent manual private refusing silent slow endless nonsense; do
+for kind in permanent manual private refusing silent slow endless nonsense full; do
     n=$((n + 1))
     build_home "$n"
     start_odd_router "$n" "$kind"
     "$SHOAL" init -d "$work/$n" --arcs 1 --replicas 1 >/dev/null || fail "node $n founds no swarm"
     launch "$n" --advertise router
 done
-for n in 1 2 3 4 5 6 7 8; do
+for n in 1 2 3 4 5 6 7 8 9; do
     await "$n"
     put "$n" "$work/file" file >/dev/null || fail "node $n does not store"
     must_be_same "$n" file "$work/file"
@@ -54,7 +54,8 @@ ok "a router behind a carrier's NAT keeps no mapping"
 
 logs 4 'the router refuses to forward a port; allow that'
 logs 5 'no router responds to NAT-PMP, PCP or UPnP; enable one of them'
-for n in 4 5; do
+logs 9 'the router has no free port; delete'
+for n in 4 5 9; do
     replace_router "$n"
 done
 
@@ -71,7 +72,7 @@ logs 8 'router'
 ! grep 'the router forwards' "$work/7.log" "$work/8.log" || fail "a node believes nonsense"
 ok "endless and random responses are discarded"
 
-for n in 4 5; do
+for n in 4 5 9; do
     logs "$n" "the router forwards $(outer_host "$n"):7440"
 done
-ok "a router that refused or was silent is used once it is configured, without a restart of the node"
+ok "a router that refused, was silent or was full is used once it is configured, without a restart of the node"

@@ -16,10 +16,6 @@ has_ended() { # PID: of a process that is no child of the test
     ! grep -qs '^State:.[^Z]' "/proc/$1/status"
 }
 
-has_other_mapper() { # N PID
-    mapper_of "$1" | grep -qvx "$2"
-}
-
 invite_on_terminal() { # N
     SHELL=/bin/sh script -qec "'$SHOAL' invite -d '$work/$1'" /dev/null </dev/null >"$work/invitation"
 }
@@ -72,15 +68,19 @@ restart_router 4
 wait_for 120 "the mapping returns" maps 4 "$own"
 [ "$(mapper_of 4)" = "$mapper" ] || fail "the mapper does not leave a signal to the node"
 
+# The node has its own mounts, so this hides the library from no other process.
+library=$(awk '/libnatpmp/ { print $NF; exit }' "/proc/$mapper/maps")
+nsenter --target "$(pid_of 4)" --mount mount --bind /dev/null "$library" || fail "cannot hide $library"
 kill -KILL "$mapper"
-wait_for 120 "another mapper" has_other_mapper 4 "$mapper"
+logs 4 'cannot load miniupnpc or libnatpmp; install'
 restart_router 4
+nsenter --target "$(pid_of 4)" --mount umount "$library"
 wait_for 120 "the mapping returns" maps 4 "$own"
 mapper=$(mapper_of 4)
 kill_nodes 4
 wait_for 60 "the mapper ends with its node" has_ended "$mapper"
 maps 4 '' || fail "the mapping of a killed node stays"
-ok "a separate process has the libraries, is replaced if it dies, and ends with the node"
+ok "a separate process has the libraries, is replaced if it dies or lacks one, and ends with the node"
 
 # --- each protocol ----------------------------------------------------------------------------------------------------
 
