@@ -16,8 +16,9 @@
 #include "node/system/entropy.h"
 #include "node/system/system.h"
 
-#define REQUEST_MAX_S 30                  /* miniupnpc reads for as long as a device sends, */
-#define HEAP_BYTES_MAX ((rlim_t)64 << 20) /* and keeps it all in memory. */
+/* miniupnpc reads for as long as a device sends, and keeps it all in memory. */
+#define REQUEST_MAX_S 30
+#define HEAP_BYTES_MAX ((rlim_t)64 << 20)
 
 #define TEXT_OF(number) #number
 #define MINIUPNPC_FILE(api_version) "libminiupnpc.so." TEXT_OF(api_version)

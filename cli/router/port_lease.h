@@ -17,9 +17,7 @@
 #define PORT_LEASE_CHECK_MS 15000 /* A router reports neither a restart nor a new address reliably. */
 #define PORT_LEASE_RETRY_FIRST_MS 2000
 #define PORT_LEASE_RETRY_MAX_MS 30000
-#define PORT_LEASE_MISSES_MAX                                                                                        \
-    6                           /* failed rounds until the address is given up; a router restarts in about that time \
-                                 */
+#define PORT_LEASE_MISSES_MAX 6 /* failed rounds until the address is given up; a router restarts in that time */
 #define PORT_LEASE_PORTS_MAX 16 /* outer ports that one protocol tries in a round */
 
 struct port_request {

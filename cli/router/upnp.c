@@ -6,7 +6,7 @@
 
 #include "cli/router/protocols.h"
 
-#define SEARCH_MS 1000
+#define SEARCH_MS 1500 /* A device may delay its response by one second. */
 #define SEARCH_HOPS 2
 #define DESCRIPTION "shoal"
 #define TEXT_SIZE 80 /* the largest buffer that upnpcommands.h demands for an output */
@@ -98,7 +98,7 @@ static enum router_status add_entry(const struct protocols *p, const struct upnp
     case UPNP_CONFLICT_WITH_OTHER_MECHANISM:
         return ROUTER_PORT_TAKEN;
     case UPNP_ONLY_PERMANENT_LEASES:
-    case UPNP_INVALID_ARGS: /* A request without a lifetime has the most common arguments. */
+    case UPNP_INVALID_ARGS: /* The lifetime is the only argument that a router may not expect. */
         return ROUTER_ONLY_PERMANENT;
     default:
         return rc < 0 ? ROUTER_SILENT : ROUTER_REFUSED;
