@@ -126,8 +126,8 @@ all_healthy
 must_be_same 2 live "$work/file"
 ok "machines that only IPv6 reaches, of which none knows where the others are, find each other"
 
-ip -n "shoal-$$-2" addr change fd77::2/64 dev eth0 nodad preferred_lft 0 &&
-    ip -n "shoal-$$-2" addr add fd77::12/64 dev eth0 nodad || fail "no address"
+ip -n "shoal-$$-2" addr change fd77::2/64 dev eth0 nodad preferred_lft 0 || fail "no deprecated address"
+ip -n "shoal-$$-2" addr add fd77::12/64 dev eth0 nodad || fail "no address"
 wait_for 30 "the preferred address in the table" listed_at 1 2 "[fd77::12]"
 all_healthy
 ok "a node gives up a deprecated address, although that still works"

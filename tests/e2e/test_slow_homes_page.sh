@@ -40,7 +40,7 @@ printf '#!/bin/sh\nexec cat /run/units/shoal.log\n' >"$work/bin/journalctl"
 chmod +x "$work/bin/sudo" "$work/bin/journalctl"
 
 on() { # MACHINE COMMAND...
-    local name=$1
+    local name="$1"
     shift
     nsenter --target "$(pgrep -P "$(cat "$work/$name/machine")")" --mount --uts --pid --net --wdns="$work/$name/home" \
         env HOME="$work/$name/home" PATH="$work/bin:/usr/local/bin:$PATH" SHELL=/bin/sh "$@"
