@@ -24,8 +24,12 @@ etcd ETCD protobuf-c-compiler
 dns DNS libldns-dev
 END
 
-refused 2 'SHOAL_WITH_ROUTER=ON.*libminiupnpc-dev' "a node refuses to use a router" \
-    "$SHOAL" node -d "$work/1" --listen 127.0.0.1:0 --advertise router
+if unshare --net true 2>/dev/null; then
+    refused 2 'SHOAL_WITH_ROUTER=ON.*libminiupnpc-dev' "a node refuses to use a router" \
+        unshare --net "$SHOAL" node -d "$work/1" --advertise router
+else
+    echo 'skip: --advertise router runs only in a network namespace, which needs root'
+fi
 
 swarm 1 --arcs 8 --replicas 1
 mkdir "$work/source"
