@@ -68,6 +68,11 @@ static void watch_deadline(struct peer *peer, uint64_t now) {
     port->is_overdue = true;
 }
 
+/* Slow handshakes must cause no more of them (I14). */
+static bool is_overloaded(const struct peer *peer) {
+    return overload_is_slow(peer) || peer->peers->overload.stall_ms >= OVERLOAD_SLOW_MS;
+}
+
 bool peers_check_port(struct peers *p, uint32_t node) {
     struct peer *peer = peer_find(p, node);
     const struct link *control = peer_open_link(peer, LANE_CONTROL);
@@ -82,7 +87,7 @@ bool peers_check_port(struct peers *p, uint32_t node) {
 
     if (port->check) {
         watch_deadline(peer, now);
-    } else {
+    } else if (!is_overloaded(peer)) {
         begin_check(peer, control);
     }
     return port->check && !(port->is_closed && port->is_overdue);

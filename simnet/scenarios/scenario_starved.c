@@ -162,6 +162,7 @@ void scenario_starved_rack(struct script *s) {
         dials += count_dials(d, node);
         slice_end(&slices[node - 1]);
     }
+    script_log(s, "%" PRIu64 " dials for %" PRIu64 " sessions", dials, sessions);
     script_expect(s, dials <= RACK_DIALS_MAX * sessions, "the starved nodes keep dialling");
     fixture_end(d);
 }
