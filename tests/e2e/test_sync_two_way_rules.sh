@@ -206,6 +206,15 @@ comes_to() { # WHAT COMMAND...
     wait_for 90 "$folder: $what" "$@"
 }
 
+# The watcher sees the changes between these two at once.
+pauses() {
+    if [ "$mode" = watched ]; then kill -STOP "$(pid_of b)"; fi
+}
+
+continues() {
+    if [ "$mode" = watched ]; then kill -CONT "$(pid_of b)"; fi
+}
+
 is_told() {
     wait_for 90 "$folder: a notice" has_status b '.problems.rules == 1'
     if [ "$mode" = watched ]; then wait_for 90 "$folder: a notification" grep -qs rules b.told; fi
@@ -300,10 +309,46 @@ for mode in single watched; do
     must sync --two-way b "$folder"
     mkdir b/Own
     echo b >b/Own/public
-    comes_to "another directory of that name is shared" is_stored Own/public
+    comes_to "a new directory of that name may be a copy" grep -qsx /Own b/.shoal-sync/ignore
+    settles
+    sed -i '\|^/Own$|d' b/.shoal-sync/ignore
+    comes_to "its user can share it" is_stored Own/public
     mkdir b/Later
     mv away b/Later/Own
     comes_to "the ignored directory itself returns" grep -qsx /Later/Own b/.shoal-sync/ignore
+    ends
+
+    starts disk
+    printf '%s\n' /Now/Own /Now/diary >b/.shoal-sync/ignore
+    settles
+    mkdir -p b/Now/Own b/Open/Own
+    echo b | tee b/Now/Own/diary b/Now/diary >b/Open/Own/public
+    comes_to "a namesake of an ignored path that has stayed is shared" is_stored Open/Own/public
+    pauses
+    cp -R b/Now away && rm -r b/Now && mkdir -p b/Now/Own
+    continues
+    settles
+    settles
+    echo edited | tee -a away/diary >>away/Own/diary
+    cp -R away b/2026 && rm -r away
+    comes_to "a file returns from another disk" grep -qsx /2026/diary b/.shoal-sync/ignore
+    comes_to "so does a directory that has a successor" grep -qsx /2026/Own b/.shoal-sync/ignore
+    ends
+
+    starts edits
+    for number in $(seq 8); do echo "$number" >"b/$number"; done
+    settles
+    pauses
+    mv b/letter b/Private/draft && echo edited >>b/Private/draft
+    mv b/photo b/Private && sed -i s/a/A/ b/Private/photo
+    cp -p b/1 b/Private && cp b/2 b/Private && rm b/1 b/2
+    mv b/3 away && rm away && echo "it may get the same inode" >b/Private/new
+    continues
+    for number in 1 2 3; do comes_to "a copy or a new file holds nothing" is_not_stored "$number"; done
+    comes_to "a move is held despite an edit" has_status b '.problems.hold == 2'
+    must sync --two-way --restore-held b "$folder"
+    holds "the remedy does not help" cmp -s a/letter b/letter
+    holds "a file that was saved anew is lost" cmp -s a/photo b/photo
     ends
 
     starts saving

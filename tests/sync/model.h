@@ -128,7 +128,7 @@ void disk_begin_save(const char *path); /* A program empties the file, and keeps
 void disk_link(const char *path);       /* It gets another name, outside of the tree. */
 void disk_remove_state(void);
 bool disk_corrupt(const char *directory); /* its base; false: there is none */
-/* Gives a directory the birth time of a copy. */
+/* Gives a path the birth time of a copy, or of a new file that has reused its inode. */
 void disk_renew(const char *path);
 /* Lets the disk fill up after so many further bytes. statvfs does not show a quota, and a lazy one ignores
  * posix_fallocate. */

@@ -149,7 +149,8 @@ void places_note_mark(struct two_way *sync, const char *path); /* an ignored one
 void places_find_uncovered(
     struct two_way_pass *pass);                      /* sets `is_kept` in the local entries that a move has uncovered */
 void places_note_listing(struct two_way_pass *pass); /* once the rules cover those */
-void places_settle(struct two_way_pass *pass);       /* after a whole pass that has missed no local file */
+void places_note_results(struct two_way_pass *pass); /* before merge_record: sets `identity` */
+void places_settle(struct two_way_pass *pass);       /* after the deletions */
 void places_hold_hidden(struct two_way_pass *pass);  /* after merge_judge */
 
 /* confirm.c */
@@ -209,6 +210,8 @@ int read_directory(struct two_way_pass *pass); /* after the folder, if that is l
 int read_listings(struct two_way_pass *pass);
 bool read_status(const struct two_way *sync, const char *path, struct stat *out); /* lstat, also between passes */
 bool read_is_missing(const struct two_way *sync, const char *path);
+/* Returns a number that renames and edits in place keep, or 0 if the disk has none. It follows a symbolic link. */
+uint64_t read_identity(const struct two_way *sync, const char *path);
 bool read_has_digest(const struct two_way *sync, const struct tree_entry *file, const struct digest *digest);
 int read_contents(struct two_way_pass *pass);
 int read_flush_directories(struct two_way_pass *pass);

@@ -321,7 +321,11 @@ bool merge_is_unchanged(const struct merge *m, struct tree_entry *local, struct 
         return false;
     }
     describe_item(m, &item);
-    return is_as_agreed(m, &item) && rows_get(m->base, item.key, local->path, &row) && row.mark == ROW_UNMARKED;
+    if (!is_as_agreed(m, &item) || !rows_get(m->base, item.key, local->path, &row)) {
+        return false;
+    }
+    const bool needs_identity = row.identity == 0 && !row.is_link && m->volume.basis == VOLUME_NATIVE;
+    return row.mark == ROW_UNMARKED && !needs_identity;
 }
 
 bool merge_is_quiet(const struct merge *m) {

@@ -481,6 +481,7 @@ static bool record_result(struct merge *m, const struct merge_item *item) {
     struct agreed_row row = result_of(item);
     if (!item_entry(item)->is_directory) {
         memcpy(row.stamp, item->stamp, sizeof(row.stamp));
+        row.identity = item->identity;
     }
     rows_put(m->base, item_path(item), &row);
     return item->step == STEP_FETCH_ASIDE || row.mode != item->mode;

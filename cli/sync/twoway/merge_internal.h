@@ -58,6 +58,7 @@ struct merge_item {
     struct merge_item *source; /* the old path of a renamed file, whose local file takes the place of a download */
     uint64_t key, stamp[SIDES];
     uint64_t local_time_ns;    /* this, the stamps and `local_mode` follow the steps */
+    uint64_t identity;         /* of its local file, once its step is applied */
     uint64_t received_bytes;   /* of its download, or of an interrupted one */
     uint64_t missing_bytes;    /* that the trash must free for a sparse file; 0: not measured */
     const char *cause;         /* of a failure that is still to be printed; or NULL */
@@ -242,11 +243,6 @@ void moves_defer_halves(struct merge *m);
 /* Before merge_record: visits each file that has returned to its old path with an edit. */
 typedef void missed_edit_visitor(void *ctx, const char *path, const char *new_path);
 void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, void *ctx);
-/* After merge_judge: holds the removal of each file that is one of `files` now, and returns one of those or NULL. The
- * test gets the pairs with the same size and time. */
-typedef bool identity_test(void *ctx, const struct tree_entry *file, const struct merge_item *item);
-const struct tree_entry *moves_hold_hidden(struct merge *m, const struct tree_entries *files, identity_test *is_same,
-                                           void *ctx);
 
 /* ---- confirmed.c ---- */
 

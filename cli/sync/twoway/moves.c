@@ -243,32 +243,3 @@ void moves_find_missed_edits(const struct merge *m, missed_edit_visitor *visit, 
     }
     free(edits.all);
 }
-
-/* ---- moves to ignored paths -------------------------------------------------------------------------------------- */
-
-static bool is_removal(const struct merge *m, const struct merge_item *item, uint64_t *ret_key) {
-    struct agreed_row row;
-    if (item->step != STEP_REMOVE || !get_row(m, item, &row)) {
-        return false;
-    }
-    *ret_key = stamp_of_traits(row.size, row.time_ns[SIDE_LOCAL]);
-    return true;
-}
-
-const struct tree_entry *moves_hold_hidden(struct merge *m, const struct tree_entries *files, identity_test *is_same,
-                                           void *ctx) {
-    struct rename_candidates lost = collect(m, is_removal);
-    const struct tree_entry *example = NULL;
-    for (size_t i = 1; i < files->count; i++) {
-        const struct tree_entry *file = files->all[i];
-        const uint64_t key = stamp_of_traits(file->size, file->metadata.mtime_ns);
-        for (struct rename_candidate *c = NULL; (c = find_next(&lost, key, c)) != NULL;) {
-            if (is_same(ctx, file, c->item)) {
-                merge_hold(m, c->item);
-                example = file;
-            }
-        }
-    }
-    free(lost.all);
-    return example;
-}

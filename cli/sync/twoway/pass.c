@@ -369,6 +369,7 @@ static void record(struct two_way_pass *pass, bool has_bookmark) {
         }
     }
     moves_find_missed_edits(&pass->merge, notice_rename, pass->sync);
+    places_note_results(pass);
     pass->must_repeat |= merge_record(&pass->merge, has_bookmark);
 }
 
@@ -522,9 +523,6 @@ static int run_deletions(struct two_way_pass *pass) {
 /* A user may have ignored a directory during the listing, and then deleted it. A step may change the shared rules. */
 int pass_run_deletions(struct two_way_pass *pass) {
     confirm_drop_returned(pass);
-    if (!pass->up.is_partial && !has_step(pass, STEP_REMOVE)) {
-        places_settle(pass);
-    }
     if (merge_date_failures(&pass->merge, !pass->up.is_partial, sys_wall_ms())) {
         pass_repeat_whole(pass);
     }
@@ -533,6 +531,7 @@ int pass_run_deletions(struct two_way_pass *pass) {
         TRY(run_deletions(pass));
         TRY(ignore_review(pass));
     }
+    places_settle(pass);
     confirm_retry(pass);
     ignore_note_kept(pass);
     return home_note_allow_empty(pass->sync);

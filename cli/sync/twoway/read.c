@@ -11,6 +11,7 @@
 #include "cli/sync/twoway/flush_internal.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/kernel.h"
 #include "node/system/system.h"
 
 /* ---- listings ---------------------------------------------------------------------------------------------------- */
@@ -125,6 +126,15 @@ bool read_status(const struct two_way *sync, const char *path, struct stat *out)
 bool read_is_missing(const struct two_way *sync, const char *path) {
     struct stat st;
     return fstatat(sync->root, path, &st, AT_SYMLINK_NOFOLLOW) != 0 && (errno == ENOENT || errno == ENOTDIR);
+}
+
+/* A new file may get the inode of a deleted one, but not its birth time. */
+uint64_t read_identity(const struct two_way *sync, const char *path) {
+    struct sys_birth birth;
+    if (sync->volume.basis != VOLUME_NATIVE || !sys_read_birth(sync->root, path, &birth)) {
+        return 0;
+    }
+    return stamp_of_local(&sync->volume, birth.inode, 0, 0, metadata_time_of(&birth.time));
 }
 
 bool read_has_digest(const struct two_way *sync, const struct tree_entry *file, const struct digest *digest) {

@@ -1,4 +1,4 @@
-/* Both kinds of row have one layout. The last number is 0 in an agreed row.
+/* Both kinds of row have one layout. An agreed row has its identity in place of the stamp of the target.
  *
  *   flags (1 byte) | mode (2) | digest (32) | size, 2 stamps, 2 times, stamp of the target (8 each) | path | 0 | mark
  *
@@ -89,6 +89,7 @@ bool rows_get(const struct sync_base *base, uint64_t key, const char *path, stru
         return false;
     }
     *out = found.intent.result;
+    out->identity = found.intent.stamp;
     return true;
 }
 
@@ -107,7 +108,7 @@ const char *rows_path_of_intent(const struct sync_base *base, uint64_t key) {
 }
 
 void rows_put(struct sync_base *base, struct row_path path, const struct agreed_row *row) {
-    put(base, BASE_AGREED, path, &(const struct intent_row){.result = *row});
+    put(base, BASE_AGREED, path, &(const struct intent_row){.stamp = row->identity, .result = *row});
 }
 
 void rows_put_intent(struct sync_base *base, struct row_path path, const struct intent_row *intent) {

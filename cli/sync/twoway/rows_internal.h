@@ -12,7 +12,7 @@
 #define BASE_UNREADABLE BASE_CLEARED           /* for a directory: since when it may hide moves, or 0 */
 #define BASE_DIRECTORY_PATH BASE_DEVICE        /* see places.c */
 #define BASE_IGNORED_PATH BASE_HOLDS_ALL       /* likewise */
-#define BASE_IGNORED_INODE BASE_MIRRORED_SWARM /* likewise */
+#define BASE_IGNORED_ENTRY BASE_MIRRORED_SWARM /* likewise */
 #define BASE_ALL_PRESENT BASE_COMPARED         /* the start of a whole pass that has missed no local file */
 #define BASE_OWED \
     BASE_MIRROR_STAMPS /* for a confirmed_key that the folder has not taken yet: the files that were left */
@@ -42,6 +42,7 @@ struct agreed_row {
     struct digest digest;
     uint64_t stamp[SIDES]; /* A file with this stamp has that content. 0: none is known to. */
     uint64_t time_ns[SIDES];
+    uint64_t identity; /* of the local file, from read_identity; or 0. An intent has none. */
 };
 
 /* A step that may have changed its target. It is stored before that step, and dropped with its result. */

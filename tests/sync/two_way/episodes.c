@@ -425,7 +425,7 @@ static void parent_is_renamed(void) {
     expect_files(FOLDER, "moved/g/", 0, "a renamed parent uncovers a file");
 }
 
-/* No pass lists the sync's home, so it stands for a place outside the directory. */
+/* No pass lists the sync's home, so it stands for a place outside the directory. Another disk keeps no inode. */
 static void parent_leaves_and_returns(void) {
     begin("the parent of an ignored directory leaves, and returns under another name", NO_WRITER);
     share_bulk();
@@ -435,12 +435,20 @@ static void parent_leaves_and_returns(void) {
     run_all();
     user_of(BEN)->rename("d", TWO_WAY_HOME "/away");
     oracle_user_changed(BEN, &e.files);
+    if (!world_is_exfat(BEN) && one_in(2)) {
+        save(BEN, "d/g/successor");
+    }
     run_all();
     if (one_in(2)) {
         save(ANNA, "d/restored");
         run_all();
     }
-    user_of(BEN)->rename(TWO_WAY_HOME "/away", "moved");
+    if (one_in(2)) {
+        user_of(BEN)->rename(TWO_WAY_HOME "/away", "moved");
+    } else {
+        remove_path(BEN, TWO_WAY_HOME "/away");
+        save(BEN, "moved/g/b");
+    }
     (void)run_at_risk(BEN, false);
     run_all();
     expect_files(BEN, "moved/g/", 1, "a private file is lost");
@@ -457,6 +465,54 @@ static void files_move_out_of_sight(void) {
     (void)run_at_risk(BEN, false);
     expect_run(BEN, CLI_FAILED, "a move to an ignored path is not held");
     expect_files(FOLDER, "clips/", 2, "a move to an ignored path deletes files");
+}
+
+static void share_beside_ignored_directory(void) {
+    share_bulk();
+    save_rule(BEN, IGNORE_OWN_PATH, RULE_D);
+    save(BEN, "d/b");
+    run_all();
+    model_now_ns += 3 * NS_PER_SECOND;
+    e.time_ns = model_now_ns;
+}
+
+static void edit_follows_a_hidden_move(void) {
+    begin("a user moves a shared file to an ignored path, and edits it", NO_WRITER);
+    share_beside_ignored_directory();
+    const bool is_saved_anew = world_is_exfat(BEN) || one_in(2);
+    const char *path = is_saved_anew ? "d/0" : "d/renamed";
+    user_of(BEN)->rename("many/0", path);
+    if (is_saved_anew) {
+        remove_path(BEN, path);
+    }
+    save_as(BEN, path, oracle_new_content(), SIZE * (1 + model_draw(2)));
+    (void)run_at_risk(BEN, false);
+    expect_run(BEN, CLI_FAILED, "an edit hides a move to an ignored path");
+    expect_files(FOLDER, "many/", MANY, "a move to an ignored path deletes a file");
+}
+
+/* Only a native disk shows that a file with the same size and time is another one. */
+static void ignored_file_resembles_a_deleted_one(void) {
+    begin("a user deletes a shared file that an ignored one resembles", NO_WRITER);
+    const uint64_t time_ns = e.time_ns;
+    share_beside_ignored_directory();
+    const uint64_t course = model_draw(3);
+    if (course == 0) {
+        e.time_ns = world_is_exfat(BEN) || one_in(2) ? e.time_ns : time_ns;
+        save_as(BEN, "d/0", e.contents[0], SIZE);
+        remove_path(BEN, "many/0");
+    } else if (course == 1) {
+        save(BEN, "d/0");
+        remove_path(BEN, "few/1");
+        expect_run(BEN, CLI_DONE, "a small deletion is held");
+        remove_path(BEN, "many/0");
+    } else {
+        user_of(BEN)->rename("many/0", "d/heir of its inode");
+        save(BEN, "d/heir of its inode");
+        disk_renew(MODEL_ROOT "/d/heir of its inode");
+    }
+    expect_run(BEN, CLI_DONE, "an ignored file holds the deletion of another");
+    expect_files(FOLDER, "many/", MANY - 1, "a deletion does not travel");
 }
 
 static void ignore_and_delete(void) {
@@ -656,13 +712,31 @@ static void rename_misses_an_edit(void) {
 }
 
 void episodes_run_one(void) {
-    static void (*const episodes[])(void) = {
-        confirmation_travels,   another_loss_stays_held,   later_loss_stays_held,   standing_option_confirms_nothing,
-        record_is_corrupt,      rules_precede_a_first_run, shared_rule_ends,        own_rule_begins_during_a_run,
-        junk_meets_a_deletion,  clutter_differs,           renames_are_local,       rename_misses_an_edit,
-        edit_precedes_a_rename, earlier_deletion_follows,  confirmations_meet_runs, rules_conflict,
-        foreign_rules_uncover,  winning_rules_vanish,      mistake_stays_here,      mistake_precedes_a_first_run,
-        parent_is_renamed,      parent_leaves_and_returns, files_move_out_of_sight};
+    static void (*const episodes[])(void) = {confirmation_travels,
+                                             another_loss_stays_held,
+                                             later_loss_stays_held,
+                                             standing_option_confirms_nothing,
+                                             record_is_corrupt,
+                                             rules_precede_a_first_run,
+                                             shared_rule_ends,
+                                             own_rule_begins_during_a_run,
+                                             junk_meets_a_deletion,
+                                             clutter_differs,
+                                             renames_are_local,
+                                             rename_misses_an_edit,
+                                             edit_precedes_a_rename,
+                                             earlier_deletion_follows,
+                                             confirmations_meet_runs,
+                                             rules_conflict,
+                                             foreign_rules_uncover,
+                                             winning_rules_vanish,
+                                             mistake_stays_here,
+                                             mistake_precedes_a_first_run,
+                                             parent_is_renamed,
+                                             parent_leaves_and_returns,
+                                             files_move_out_of_sight,
+                                             edit_follows_a_hidden_move,
+                                             ignored_file_resembles_a_deleted_one};
     static void (*const faults[])(void) = {confirmation_meets_a_full_folder, ctimes_change_after_a_stop,
                                            run_meets_a_save, directory_keeps_failing};
     episodes[model_draw(COUNT_OF(episodes))]();

@@ -20,6 +20,7 @@ struct run_plot {
 void world_begin_story(uint64_t seed, size_t sole_writer, bool is_exfat);
 void world_begin_episode(size_t sole_writer); /* It continues the seed. */
 void world_select(size_t machine);
+bool world_is_exfat(size_t machine);
 uint64_t world_count_notices(void); /* of edits that a rename has missed */
 int world_run_story(struct run_plot plot);
 void world_interrupt_story(struct run_plot plot); /* with a run of another machine */

@@ -87,6 +87,10 @@ bool world_has_rules(void) {
     return w.has_rules;
 }
 
+bool world_is_exfat(size_t machine) {
+    return w.setup.disks[machine].is_exfat;
+}
+
 bool world_lacks_disk(void) {
     return w.machines[w.current].is_away;
 }
