@@ -601,6 +601,7 @@ static void run_pass(struct machine *m) {
     m->is_in_pass = true;
     mirror_step(m->watcher, -1);
     m->is_in_pass = false;
+    mark_changes(m); /* A follower also reports a path that another machine then changes back. */
 }
 
 static void run_background(const struct two_way *sync, bool runs_all) {
