@@ -364,6 +364,37 @@ TEST(a_base_of_format_1_keeps_the_places_of_ignored_paths) {
     base_release(&base);
 }
 
+TEST(a_base_of_format_1_keeps_its_identities) {
+    const struct row_path file = {"letter", false};
+    struct sync_base base;
+    struct agreed_row row;
+    size_t size = 0;
+    assert_true(base_file_read(AT_FDCWD, SOURCE_TOP "/tests/compat/sync-base-1-identities/base", &base));
+    assert_true(rows_get(&base, rows_key(file), file.path, &row) && row.identity != 0);
+    const uint8_t *gone = base_value(&base, BASE_IGNORED_ENTRY, base_path_key("Private"), &size);
+    assert_int_equal(size, sizeof("Private") + sizeof(uint64_t));
+    assert_string_equal((const char *)gone, "Private");
+    base_release(&base);
+}
+
+TEST(a_row_of_an_earlier_release_gets_an_item_for_its_identity) {
+    const struct row_path file = {"file", false};
+    struct sync_base base;
+    struct tree_entries both = {0};
+    struct tree_entry *local = entries_add(&both, file.path, false), *stored = entries_add(&both, file.path, false);
+    const struct merge merge = {.base = &base};
+    struct agreed_row row = {
+        .stamp = {stamp_of_entry(&merge.volume, local), stamp_of_stored(stamp_of_version(&stored->version))}};
+    base_init(&base);
+    rows_put(&base, file, &row);
+    assert_false(merge_is_unchanged(&merge, local, stored));
+    row.identity = 1;
+    rows_put(&base, file, &row);
+    assert_true(merge_is_unchanged(&merge, local, stored));
+    entries_release(&both);
+    base_release(&base);
+}
+
 TEST(a_base_of_format_1_keeps_its_rows) {
     const struct row_path file = {"file", false}, held = {"lost/1", false}, refused = {"refused", false};
     struct sync_base base;
