@@ -309,6 +309,14 @@ static void set_items(struct run_command *r) {
     }
 }
 
+/* submit_files_check has compared the other outputs with those of the skipped items. */
+static void protect_earlier_outputs(struct submit_args *args) {
+    if (job_has_output_directory(&args->spec)) {
+        submit_args_add_setting(args, "resume", "yes");
+        args->spec.settings = (shoal_strings)args->settings.items;
+    }
+}
+
 static int execute(struct run_command *r) {
     struct interrupt interrupt;
     if (!submit_key_load(r->args.key_path, &r->secret)) {
@@ -318,6 +326,7 @@ static int execute(struct run_command *r) {
         cli_warning_for("run", "the list %s is empty, so nothing was run", r->list_path);
         return CLI_DONE;
     }
+    const size_t listed = r->list.count;
     if (r->log_path && !item_log_open(&r->log, r->log_path, r->resumes, &r->list)) {
         return CLI_FAILED;
     }
@@ -328,6 +337,9 @@ static int execute(struct run_command *r) {
 
     if (r->list_path) {
         set_items(r);
+    }
+    if (r->list.count < listed) {
+        protect_earlier_outputs(&r->args);
     }
     TRY(cli_connect_lasting(r->args.cli, &r->shoal));
     int exit_code = submit_files_pin(&r->args, r->list_path ? &r->list : NULL, r->shoal, &r->pins);

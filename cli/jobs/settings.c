@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/jobs/input_pin.h"
 #include "cli/jobs/stdin_stream.h"
 #include "cli/coord/health_check.h"
 #include "cli/term/parse.h"
@@ -170,6 +171,11 @@ static const char *set_pin(struct job_settings *s, const char *value) {
     return value[0] != '\0' ? NULL : "expected the name of an input";
 }
 
+static const char *set_resume(struct job_settings *s, const char *value) {
+    job_settings_need(s, JOBS_FEATURE_0_10);
+    return strcmp(value, "yes") == 0 ? NULL : "expected yes";
+}
+
 static const char *set_template(struct job_settings *s, const char *value) {
     s->is_template = true;
     return set_flag(s, value);
@@ -197,6 +203,7 @@ static bool apply(struct job_settings *s, const char *setting, char error[JOB_SE
                 {"jobs", set_jobs},
                 {"halt", set_flag},
                 {"template", set_template},
+                {"resume", set_resume},
                 {"allow-run", set_allow_run},
                 {"pin", set_pin}};
 
@@ -227,6 +234,15 @@ bool job_path_is_safe(const char *name) {
             return true;
         }
     }
+}
+
+bool job_has_output_directory(const struct shoal_job_spec *spec) {
+    for (shoal_strings name = spec->outputs; name && *name; name++) {
+        if (input_is_directory(*name)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool check_paths(shoal_strings names, const char *option, char error[JOB_SETTINGS_ERROR_SIZE]) {

@@ -10,9 +10,10 @@
  *     grant=PREFIX        Client credentials with write access to this prefix. Repeatable.
  *     sandbox=yes         Run under bubblewrap.
  *     min-healthy=DURATION  The submitter's record of `healthy_ms`.
- *     jobs=NUMBER         The most tasks that run at once. The scheduler reads this setting and the next three.
+ *     jobs=NUMBER         The most tasks that run at once. The scheduler reads this setting and the next four.
  *     halt=yes            The first failed task stops the job.
  *     template=yes        The job has all placeholders of node/base/placeholder.h.
+ *     resume=yes          The job continues a list, so a task replaces no output of another item.
  *     allow-run=yes       Any client of the pool may run or restart the job.
  *     pin=NAME[@VERSION]  The submitter's record of an input that it was asked to pin. Repeatable.
  *     stdin=NONCE         Pass on standard input; see stdin_stream.h. */
@@ -67,6 +68,8 @@ bool job_settings_parse(const struct shoal_job_spec *spec, struct job_settings *
 void job_settings_need(struct job_settings *s, const char *feature);
 /* Whether the name of a stored file or directory is also a relative path that stays below a directory. */
 bool job_path_is_safe(const char *name);
+/* If so, the names of the outputs are unknown until the tasks have run. */
+bool job_has_output_directory(const struct shoal_job_spec *spec);
 /* The path of an HTTP check, or NULL for any other check. */
 const char *job_check_path(const char *check);
 

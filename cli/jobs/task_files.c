@@ -18,6 +18,7 @@
 #include "crypto/prefix.h"
 #include "crypto/s3_master_keys.h"
 #include "node/base/codec.h"
+#include "node/base/item_tag.h"
 #include "node/base/name_escape.h"
 
 #define STATE_ARCHIVE "state.tar"
@@ -386,11 +387,13 @@ static bool pause_for_retry(int tries, uint64_t began_ms) {
     return tries < UPLOAD_TRIES || shoal_now_ms() < began_ms + UPLOAD_RETRY_MS;
 }
 
-static int store_file(struct shoal *shoal, int fd, const char *path, const char *name, char message[JOB_MESSAGE_SIZE]) {
+static int store_file(const struct task_files *t, int fd, const char *path, const char *name,
+                      char message[JOB_MESSAGE_SIZE]) {
     uint8_t block[UPLOAD_BLOCK];
     struct file_metadata metadata = {.flags = cbor_is_text((const uint8_t *)path, strlen(path)) ? 0 : METADATA_ESCAPED};
     struct progress progress;
-    struct upload u = {.shoal = shoal,
+    struct upload u = {.shoal = t->shoal,
+                       .options.attributes = t->pairs,
                        .progress = &progress,
                        .block = block,
                        .path = path,
@@ -424,7 +427,7 @@ static bool store(const struct task_files *t, int fd, const char *path, const ch
         if (input_is_directory(name)) {
             exit_code = task_tree_store(t, fd, path, name, message);
         } else {
-            exit_code = store_file(t->shoal, fd, path, name, message);
+            exit_code = store_file(t, fd, path, name, message);
         }
         if (tries++ == 0) {
             began_ms = shoal_now_ms();
@@ -514,10 +517,15 @@ static bool collect_output(struct task_files *t, size_t index, char message[JOB_
 
 bool task_files_collect(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
     shoal_strings outputs = t->attempt->spec->outputs;
+    const struct item_tag tag = item_tag_of(t->attempt->item);
+    if (t->attempt->item[0] != '\0' && job_has_output_directory(t->attempt->spec)) {
+        t->pairs = (struct shoal_attributes){.user = tag.bytes, .user_size = sizeof(tag.bytes)};
+    }
     bool stored = true;
     for (size_t i = 0; stored && outputs && outputs[i]; i++) {
         stored = collect_output(t, i, message);
     }
+    t->pairs = (struct shoal_attributes){0};
     return stored;
 }
 

@@ -9,7 +9,8 @@ struct task_files {
     struct shoal *shoal;
     const struct shoal_attempt *attempt;
     const struct launch *launch;
-    bool permanent; /* another try would fail in the same way */
+    struct shoal_attributes pairs; /* during task_files_collect: the user metadata of the outputs */
+    bool permanent;                /* another try would fail in the same way */
 };
 
 /* Fetches and verifies the inputs, and creates the directories for the outputs. */

@@ -246,6 +246,7 @@ int task_tree_store(const struct task_files *t, int fd, const char *path, const 
     const struct tree target = {.kind = &tree_folder_kind, .root = folder, .shoal = t->shoal};
     struct tree_options options = options_for(PLAN_STORE);
     struct tree_pass pass = {.interrupt_fd = -1};
+    options.pairs = t->pairs;
     if (tree_sync(&options, &source, &target, &pass) == CLI_DONE) {
         return CLI_DONE;
     }

@@ -339,7 +339,7 @@ const char *jobs_setting(const struct jobs_spec *spec, const char *name, const c
 
 bool jobs_outputs_may_collide(const struct jobs_spec *spec) {
     const char *first = jobs_string_next(spec->outputs, NULL);
-    if (!first || spec->count < 2) {
+    if (!first || (spec->count < 2 && !jobs_setting(spec, "resume", NULL))) {
         return false;
     }
     const bool is_one_file =

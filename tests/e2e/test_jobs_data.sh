@@ -152,6 +152,34 @@ for round in first second; do
     done
 done
 
+resumes() { # STATUS WHAT FILE [OPTION...]
+    local status="$1" what="$2" file="$3"
+    shift 3
+    expect "$status" "$what" "$SHOAL" run --each two --joblog log --resume --out "$bucket/resumed/" "$@" -- \
+        sh -c 'echo "$1" >"$2"' sh {} "$bucket/resumed/$file"
+}
+seq 2 >two
+for bucket in res tree; do
+    rm -f log
+    resumes 1 "two items that write one file in $bucket" one --name first
+    winner=$("$SHOAL" cat "$bucket/resumed/one")
+    expect 0 "the removal of their job" "$SHOAL" job rm first
+    resumes 1 "the rest of that list" one
+    complains 'resumed/one is an output of another item; put \{\} into its name, or remove it'
+    holds "$bucket/resumed/one" "$winner"
+    cp log unfinished
+    resumes 0 "the first remedy" one-{}
+    holds "$bucket/resumed/one-$((3 - winner))" $((3 - winner))
+    cp unfinished log
+    resumes 0 "an item whose success the log lacks replaces its own file" one-{}
+    cp unfinished log
+    expect 0 "the second remedy" "$SHOAL" rm "$bucket/resumed/one"
+    resumes 0 "frees the name" one
+    cp unfinished log
+    store "$bucket/resumed/other" "no item has written this"
+    resumes 0 "any other file is replaced" other
+done
+
 expect 1 "two outputs that meet" "$SHOAL" run --each list --out res/{}/own --out res/ -- \
     sh -c 'echo "$1" >"res/$1/own"; [ "$1" -ne 4 ] || { mkdir res/1; echo 4 >res/1/own; }' sh {}
 complains 'res/1/own is also an output of task [03]'

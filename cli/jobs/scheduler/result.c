@@ -171,7 +171,11 @@ static struct client_op *continue_publishing(struct jobs_agent *a, const struct 
     const bool is_directory = name[0] != '\0' && name[strlen(name) - 1] == '/';
     const struct jobs_path files = jobs_attempt_files(spec, "task", start->task, start->token);
     const struct jobs_path staged = jobs_path("%sout/%" PRIu32 "%s", files.text, index, is_directory ? "/" : "");
-    const struct jobs_claimant claimant = {jobs_files(spec->pool, spec->name, spec->id), start->task, spec->has_items};
+    const struct jobs_claimant claimant = {.files = jobs_files(spec->pool, spec->name, spec->id),
+                                           .task = start->task,
+                                           .has_item = spec->has_items,
+                                           .resumes = jobs_setting(spec, "resume", NULL) != NULL,
+                                           .tag = item_tag_of(start->item ? start->item : "")};
     if (claims && is_directory) {
         return jobs_claim_files(&a->op, &claimant, staged.text, name);
     }

@@ -5,6 +5,7 @@
 
 #include "cli/lib/core/spaces.h"
 #include "cli/jobs/scheduler/pool.h"
+#include "node/base/item_tag.h"
 
 #define JOBS_OPEN_MAX 100 /* task records that one transaction creates */
 
@@ -63,8 +64,11 @@ struct jobs_claimant {
     struct jobs_path files; /* of the job */
     uint64_t task;
     bool has_item;
+    bool resumes; /* The job continues the list of an earlier one. */
+    struct item_tag tag;
 };
-/* Reserves the name of an output for a task. ERR_EXISTS, with a message for the user, if another task has it. */
+/* Reserves the name of an output for a task. ERR_EXISTS, with a message for the user, if another task has it, or if
+ * the job resumes a list and another item has stored that file. */
 struct client_op *jobs_claim_output(struct client_op *parent, const struct jobs_claimant *claimant, const char *name);
 
 /* disown.c: writes why the job exceeds these rights of its owner, and returns whether it does. `rights` may be NULL. */
