@@ -326,24 +326,16 @@ static bool resembles_upload(const char *source, const char *destination) {
     return may_be_local_source(source) && !strchr(source, '/') && strchr(destination, '/');
 }
 
-/* As in "cp docs/a.txt out/a.txt". */
-static bool resembles_download(const char *source, const char *destination) {
-    return starts_with_local_directory(destination) && !starts_with_local_directory(source);
-}
-
 /* Beside a URL, aws and s5cmd take any other word for a path, and create its directory. Without a URL, the doubt must
  * be stronger, because a bucket often has a local copy of the same name. */
-static bool may_be_download(const struct cli_args *args, const char *source, const char *destination) {
+static bool may_be_download(const char *source, const char *destination) {
     if (names_has_scheme(destination)) {
         return false;
     }
     if (names_has_scheme(source) || strcmp(destination, "-") == 0) {
         return true;
     }
-    if (args->operand_count == 2 && local_type(destination) != S_IFDIR) {
-        return false;
-    }
-    return resembles_download(source, destination);
+    return starts_with_local_directory(destination) && !starts_with_local_directory(source);
 }
 
 static bool may_be_upload(const struct cli_args *args, const char *source, const char *destination) {
@@ -378,7 +370,7 @@ int hint_check_copy(struct cli_args *args) {
         if (may_be_upload(args, source, destination)) {
             return refuse_local_or_stored(args, source, "upload", put_verb(source));
         }
-        if (may_be_download(args, source, destination)) {
+        if (may_be_download(source, destination)) {
             return refuse_local_or_stored(args, destination, "download",
                                           cli_given(args, "recursive") ? "get -r" : "get");
         }
@@ -398,16 +390,15 @@ bool hint_after_copy(const struct cli_args *args, const char *source, const char
                     SHELL_RETRY(args, put_verb(source), source, destination));
         return true;
     }
-    const bool is_tree = cli_given(args, "recursive");
-    const bool leaves_bucket = !is_tree && strchr(source, '/') && !strchr(destination, '/');
-    if (!leaves_bucket && !resembles_download(source, destination)) {
+    const bool leaves_bucket = !cli_given(args, "recursive") && strchr(source, '/') && !strchr(destination, '/');
+    if (!leaves_bucket) {
         return false;
     }
     if (moves) {
         cli_warning("%s is a stored name, not a local path; 'shoal get' downloads", SHELL_WORD(destination));
     } else {
         cli_warning("%s is a stored name, because a local path starts with ./ in cp; to download: %s",
-                    SHELL_WORD(destination), SHELL_RETRY(args, is_tree ? "get -r" : "get", source, destination));
+                    SHELL_WORD(destination), SHELL_RETRY(args, "get", source, destination));
     }
     return true;
 }

@@ -182,6 +182,8 @@ class Surprises(InDirectory):
             ("s3://hr/a.txt down/a.txt", "down/a.txt"),
             ("shoal://hr/a.txt c.txt", "c.txt"),
             ("hr/a.txt down/", "down/a.txt"),
+            ("hr/a.txt down/c.txt", "down/c.txt"),
+            ("-r hr down/new", "down/new/a.txt"),
             ("hr/a.txt down", "down/a.txt"),
             ("-r s3://hr new", "new/a.txt"),
             ("-r hr down", "down/a.txt"),
@@ -194,9 +196,10 @@ class Surprises(InDirectory):
         self.assertEqual(follow(refusal("shoal cp hr/a.txt -")), "a.txt")
         refusal("shoal cp hr/other s3://hr/a.txt elsewhere/")
         as_stored("shoal cp s3://hr/a.txt downloads/", "downloads/")
+        as_stored("shoal cp hr/a.txt downloads/c.txt", "downloads/c.txt")
         as_stored("shoal cp -r s3://hr hr-copy", "hr-copy")
         as_stored("shoal mv s3://hr/a.txt pay.txt", "pay.txt")
-        piped("shoal stat downloads/a.txt && shoal cat hr-copy/a.txt pay.txt")
+        piped("shoal cat downloads/{a,c}.txt hr-copy/a.txt pay.txt")
 
     def test_copies_between_stored_names(self):
         piped("shoal put -r beta beta && shoal put a.txt plain/")
@@ -218,9 +221,8 @@ class Surprises(InDirectory):
         follow(typed("shoal cp stray/a.txt stray.txt").splitlines()[-1])
         piped("shoal stat stray.txt", 3)
         self.assertEqual(typed("shoal undo stray.txt"), "restored 1 file")
-        for path in "stray.txt", "down/stray":
-            follow(piped(f"shoal cp stray/a.txt {path}")[1])
-            self.assertEqual(Path(path).read_text() + stored(path), "a.txta.txt")
+        follow(piped("shoal cp stray/a.txt stray.txt")[1])
+        self.assertEqual(Path("stray.txt").read_text(), stored("stray.txt"))
 
     def test_a_missing_slash(self):
         follow(typed("shoal put a.txt slash"))
@@ -319,7 +321,7 @@ class SafeAdvice(InDirectory):
     def test_a_download_keeps_its_condition(self):
         piped("shoal put a.txt careful/mine")
         follow(typed("shoal get --no-clobber 'careful/*' down", 3))
-        follow(typed("shoal cp --if-absent careful/mine down/mine"))
+        follow(typed("shoal cp --if-absent careful/mine down/mine", 2))
         follow(typed("shoal cp --if-absent s3://careful/mine down/mine", 2))
         self.assertEqual(Path("down/mine").read_text(), "down/mine")
 

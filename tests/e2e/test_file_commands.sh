@@ -199,7 +199,7 @@ cat full first first >grown
 [ "$(shoal digest grown | cut -d' ' -f1)" = "$(stat_json 1 grows .digest)" ] ||
     fail "after whole MiB the digest is that of the content: $(shoal stat grows)"
 mkdir mirror pulled && cp whole mirror/a && cp grown mirror/b
-shoal mv moved mirror/a && shoal mv grows mirror/b
+shoal mv moved shoal://mirror/a && shoal mv grows shoal://mirror/b
 "$SHOAL" sync -d "$work/2" --back --checksum pulled mirror/ >said && diff -r mirror pulled || fail "sync: $(cat said)"
 shoal sync --back pulled mirror/ | grep -q '; 2 unchanged' || fail "composed files are downloaded in every run"
 shoal sync --checksum mirror mirror/ | grep -q '^2 stored' || fail "composed files are taken for others"
