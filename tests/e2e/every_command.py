@@ -305,11 +305,9 @@ def prepare_swarm(cases: list[Case]) -> None:
 
 def is_expected_change(case: Case, row: str) -> bool:
     # A two-way sync may fetch files although it cannot store any, and it records its failure for 'sync --status'.
-    if "--two-way" in case.line:
-        return row.startswith(str(case.directory)) or '/.shoal-sync"' in row
-    # Folders need no master key, and an upload does not look up the settings of its bucket; see problems.md.
-    uploads_tree = case.line.startswith(("put -r", "sync --delete"))
-    return uploads_tree and case.kind == "sse" and case.login.startswith("keyless") and '/", "size": 0' in row
+    if "--two-way" not in case.line:
+        return False
+    return row.startswith(str(case.directory)) or '/.shoal-sync"' in row
 
 
 def find_faults(cases: list[Case], changes: set[str]) -> list[str]:

@@ -588,6 +588,16 @@ class Habits(InDirectory):
         piped("shoal get -r keyless/a new", 1)
         self.assertEqual(sorted(os.listdir("new")), ["empty", "zero"])
 
+    def test_an_upload_without_the_master_keys_stores_no_folder(self):
+        piped("shoal sse-key add keys first && shoal bucket create unkept sse=default")
+        for number, verb in enumerate(("put -r", "sync", "sync --two-way")):
+            with self.subTest(verb):
+                write(f"tree{number}/sub/file")
+                line = f"shoal {verb} tree{number} unkept/{number}/"
+                self.assertIn("set SHOAL_S3_SSE_KEYS_FILE", piped(line, 1)[1])
+                self.assertEqual(piped(f"shoal ls -r unkept/ | grep ^unkept/{number}", 1)[0], "")
+                piped(f"export SHOAL_S3_SSE_KEYS_FILE=keys; {line} && shoal cat unkept/{number}/sub/file")
+
     def test_options_with_another_meaning(self):
         piped("shoal put a.txt meaning/")
         self.assertIn("--no-clobber", typed("shoal get -rn meaning down"))

@@ -45,7 +45,7 @@ for bucket in implicit flat files; do
     sends put=1 put - "$bucket/small" <tree/11
 done
 sends "buckets=1 put=30" put tree/* flat/named/
-sends "buckets=1 entries=1 put=31" put -r tree flat/tree/
+sends "bucket_key=1 entries=1 put=31" put -r tree flat/tree/
 sends "entries=1 health=1" sync tree flat/tree/ # nothing waits for the second
 sends "entries=1 get=30" get -r flat/tree/ back
 sends get=1 get flat/small small

@@ -392,6 +392,7 @@ REPLACE(int, shoal_bookmark_result, struct shoal_op *op, const struct shoal_book
 REPLACE(int, shoal_changed_result, struct shoal_op *op, const struct shoal_changed_page **ret) { *ret = &op->changes; return op->status; }
 REPLACE(struct shoal_op *, shoal_bucket_list, struct shoal *s, const char *name) { return respond(SHOAL_ERR_DENIED, NULL, 0); }
 REPLACE(int, shoal_bucket_next, struct shoal_op *op, const struct shoal_bucket **ret) { return op->status; }
+REPLACE(bool, shoal_has_master_keys, struct shoal *s) { return true; }
 REPLACE(uint64_t, shoal_connections, struct shoal *s) { return connections; }
 REPLACE(struct shoal_op *, shoal_connect, struct shoal *s) { return respond(begin(), NULL, 0); }
 REPLACE(struct shoal_op *, shoal_kv_list, struct shoal *s, const char *space, const char *prefix, const struct shoal_read_options *o) { return respond(begin(), NULL, 0); }

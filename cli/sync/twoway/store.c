@@ -10,6 +10,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/prefix.h"
+#include "crypto/s3_master_keys.h"
 #include "node/base/container.h"
 #include "node/system/libc.h"
 
@@ -73,8 +74,33 @@ static bool puts_directory(struct merge_item *item) {
     return is_put(item) && item_entry(item)->is_directory;
 }
 
+static bool is_new_directory(const struct merge_item *item) {
+    return item->state == ITEM_OPEN && item->step == STEP_PUT && !item->entry[SIDE_STORED];
+}
+
+/* A folder is no plain text, so it would be stored without its files. Its failure keeps those back. */
+static void refuse_folders_without_keys(struct two_way_pass *pass) {
+    bool is_known = false;
+    EACH_ITEM(item, pass) {
+        const bool has_content = item->entry[SIDE_LOCAL] && item->entry[SIDE_LOCAL]->size > 0;
+        const bool is_due = item->state == ITEM_NEW || item->state == ITEM_OPEN;
+        if (!has_content || !is_due || !is_new_directory(item->parent)) {
+            continue;
+        }
+        if (!is_known && !sse_refuses_plain_text(&pass->up, false)) {
+            return;
+        }
+        is_known = true;
+        for (struct merge_item *above = item->parent; is_new_directory(above); above = above->parent) {
+            above->state = ITEM_FAILED;
+            above->cause = "the bucket refuses plain text; set " S3_KEYS_FILE_VARIABLE " to the gateways' key file";
+        }
+    }
+}
+
 int store_put(struct two_way_pass *pass) {
     bool has_puts = false, has_large_file = false;
+    refuse_folders_without_keys(pass);
     EACH_ITEM(item, pass) {
         if (is_put(item)) {
             has_puts = true;

@@ -46,9 +46,10 @@ int remote_records_find_composed(struct transfer *t, const struct tree_entries *
 int sse_compare(struct transfer *t, int root, struct tree_entries *local, const struct tree_entries *stored);
 /* Returns false if the folder that is the target certainly has no such object. */
 bool sse_may_be_replaced(struct transfer *t);
-/* Whether a copy between folders has both subfolders and files, and the target's bucket refuses plain text from this
- * run. `node_copies`: the content does not pass through this client, which therefore cannot encrypt it. */
-bool sse_may_refuse_files(const struct transfer *t, bool node_copies);
+/* Whether the target's bucket refuses plain text from this run. `node_copies`: the content does not pass through this
+ * client, which therefore cannot encrypt it. It takes a round trip, unless an upload has sent the lookup before. */
+bool sse_refuses_plain_text(struct transfer *t, bool node_copies);
+void sse_request_setting(struct transfer *t);
 /* Fails if this client can decrypt none of the files that the plan fetches. Prints errors and returns an exit code. */
 int sse_check_readable(const struct transfer *t);
 

@@ -490,9 +490,20 @@ void folder_storing_free(struct tree_storing *s) {
     free(s);
 }
 
+/* A watcher's small pass updates the time of a folder with each new file, which must not cost a lookup. */
+static bool stores_folders_and_files(const struct transfer *t) {
+    bool has_folder = false, has_file = false;
+    for (size_t i = 0; i < t->plan.count; i++) {
+        const struct plan_action *action = &t->plan.actions[i];
+        has_folder |= action->kind == ACTION_DIRECTORY && !(t->is_partial && action->entry->counterpart);
+        has_file |= action->kind == ACTION_TRANSFER;
+    }
+    return has_folder && has_file;
+}
+
 /* A folder is no plain text, so it would be stored even if the bucket refused all of its files. */
 static void store_entries(struct transfer *t, struct tree_storing *s) {
-    if (!sse_may_refuse_files(t, is_cp_or_mv(t))) {
+    if (!stores_folders_and_files(t) || !sse_refuses_plain_text(t, is_cp_or_mv(t))) {
         transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, s);
         return;
     }

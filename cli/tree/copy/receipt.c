@@ -9,6 +9,7 @@
 #include "cli/term/shell_text.h"
 #include "cli/term/spelling.h"
 #include "cli/tree/list/remote_index.h"
+#include "cli/tree/copy/folder.h"
 #include "cli/tree/copy/transfer.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
@@ -237,6 +238,7 @@ static int list_earlier(struct receipt *r, const struct transfer *t, struct shoa
 /* These commands do not list a target folder, except for one request that tests whether it is empty. This takes the
  * place of that request. The workers report any failure. */
 static void probe_target(struct receipt *r, struct transfer *t) {
+    sse_request_setting(t);
     receipt_begin_bucket(r, t->target_side.shoal, t->to);
     const int rc = list_earlier(r, t, t->target_side.shoal);
     r->is_earlier_complete = rc == SHOAL_DONE;

@@ -119,33 +119,35 @@ bool sse_may_be_replaced(struct transfer *t) {
     return false;
 }
 
-static bool has_action(const struct tree_plan *plan, enum action_kind kind) {
-    for (size_t i = 0; i < plan->count; i++) {
-        if (plan->actions[i].kind == kind) {
-            return true;
-        }
+static bool may_send_plain_text(const struct transfer *t, bool node_copies) {
+    if (node_copies ? folder_is_one_bucket(t) : shoal_has_master_keys(t->target_side.shoal)) {
+        return false;
     }
-    return false;
+    const struct cli_args *swarm = t->target_side.tree->swarm;
+    return swarm && !swarm->ciphertext && !bucket_keys_may_have(t->to);
 }
 
-bool sse_may_refuse_files(const struct transfer *t, bool node_copies) {
-    struct shoal *shoal = t->target_side.shoal;
+static void send_lookup(struct transfer *t) {
+    if (!t->sse_lookup) {
+        t->sse_lookup = shoal_bucket_key_id(t->target_side.shoal, t->to);
+    }
+}
+
+void sse_request_setting(struct transfer *t) {
+    if (!t->source_side.tree->swarm && may_send_plain_text(t, false)) {
+        send_lookup(t);
+    }
+}
+
+bool sse_refuses_plain_text(struct transfer *t, bool node_copies) {
     int sse = SHOAL_SSE_OFF;
-    if (!t->source_side.tree->swarm || t->is_partial) {
-        return false; /* An upload and a watcher's small pass must not cost another round trip. */
-    }
-    if (!has_action(&t->plan, ACTION_DIRECTORY) || !has_action(&t->plan, ACTION_TRANSFER)) {
+    if (!may_send_plain_text(t, node_copies)) {
         return false;
     }
-    if (node_copies ? folder_is_one_bucket(t) : shoal_has_master_keys(shoal)) {
-        return false;
-    }
-    if (t->target_side.tree->swarm->ciphertext || bucket_keys_may_have(t->to)) {
-        return false;
-    }
-    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_key_id(shoal, t->to), SETTING_MS);
-    const int rc = shoal_bucket_sse_result(op, &sse);
-    shoal_op_free(op);
+    send_lookup(t);
+    const int rc = shoal_bucket_sse_result(shoal_op_set_timeout(t->sse_lookup, SETTING_MS), &sse);
+    shoal_op_free(t->sse_lookup);
+    t->sse_lookup = NULL;
     return rc == 0 && sse != SHOAL_SSE_OFF;
 }
 

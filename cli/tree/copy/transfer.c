@@ -68,6 +68,7 @@ static void release_side(struct tree_side *side, bool *has_warned) {
 }
 
 void transfer_release(struct transfer *t) {
+    shoal_op_free(t->sse_lookup);
     release_side(&t->source_side, &t->options->health.has_warned_of_source);
     release_side(&t->target_side, &t->options->health.has_warned_of_target);
     ignore_files_release(t);

@@ -58,8 +58,9 @@ struct transfer {
         TARGET_UNPROBED,
         TARGET_EMPTY,
         TARGET_MAY_HAVE_NAMES
-    } probe;         /* a receipt has examined the unlisted target */
-    bool is_removal; /* of rm -r: it has no sides, and `from` is the folder */
+    } probe;                     /* a receipt has examined the unlisted target */
+    struct shoal_op *sse_lookup; /* see sse_request_setting */
+    bool is_removal;             /* of rm -r: it has no sides, and `from` is the folder */
     bool is_applied;
     char stage[TEMP_NAME_SIZE]; /* the start of the temporary names of staged entries */
     struct json_writer json;    /* valid with --json once an action is listed */
