@@ -142,14 +142,14 @@ static bool has_no_row(const struct two_way *sync, const struct tree_entry *entr
            !base_has(&sync->base, BASE_IGNORED_PATH, base_path_key(entry->path));
 }
 
-struct name_search {
+struct namesake_search {
     struct two_way *sync;
     struct key_set new_names, moved_names;
 };
 
 /* A move through another disk may keep nothing but the name, and a new entry may have taken the old path. */
 static void note_if_moved(void *ctx, uint64_t key, const uint8_t *value, size_t size) {
-    struct name_search *search = ctx;
+    struct namesake_search *search = ctx;
     struct two_way *sync = search->sync;
     const char *path = (const char *)value;
     const size_t path_size = strnlen(path, size) + 1;
@@ -171,7 +171,7 @@ static void note_if_moved(void *ctx, uint64_t key, const uint8_t *value, size_t 
 
 /* Finds the names that have left an ignored path at any time, and that a new entry has. */
 static struct key_set find_moved_names(struct two_way *sync, const struct tree_entries *local) {
-    struct name_search search = {.sync = sync};
+    struct namesake_search search = {.sync = sync};
     for (size_t i = 1; i < local->count; i++) {
         if (has_no_row(sync, local->all[i]) && plan_selects(&sync->params.options->filter, local->all[i])) {
             key_set_add(&search.new_names, key_of_name(local->all[i]->path, local->all[i]->is_directory));
