@@ -343,10 +343,9 @@ const struct cli_command command_sync = {
         "$SHOAL_SYNC_DIRECTORY, $SHOAL_SYNC_MESSAGE and $SHOAL_SYNC_PROBLEMS, which has any of the words\n"
         "login, error, hold, space, failure, conflict, rename and rules, or none.\n\n"
         "The JSON of --status has {folder, last_sync, last_success, fetch_files, fetch_bytes,\n"
-        "needs_attention, problems}, with a count for each of those words. For DIRECTORY, it adds {offline,\n"
-        "pending_bytes, store_files, store_bytes, remove_files, ignored_files, conflicts,\n"
-        "examples: [{problem, path, detail}]}. Otherwise it is an array, whose objects add {id, machine,\n"
-        "directory, readable, state}.\n\n"
+        "needs_attention, problems, examples: [{problem, path, detail}]}, with a count for each of those words.\n"
+        "For DIRECTORY, it adds {offline, pending_bytes, store_files, store_bytes, remove_files, ignored_files,\n"
+        "conflicts}. Otherwise it is an array, whose objects add {id, machine, directory, readable, state}.\n\n"
         "Examples:\n\n"
         "    shoal sync --delete --exclude '*.o' project backup/project/\n"
         "    shoal sync --back restored backup/project/\n",

@@ -108,6 +108,15 @@ void sync_summary_put_json(struct json_writer *json, const struct sync_summary *
         JSON_PUT(json, json_uint(kinds[kind].name, summary->problems[kind].count));
     }
     json_close(json);
+    json_open_array(json, "examples");
+    for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
+        for (size_t i = 0; i < summary->problems[kind].example_count; i++) {
+            const struct sync_example *example = &summary->problems[kind].examples[i];
+            JSON_PUT_OBJECT(json, NULL, json_text("problem", kinds[kind].name), json_text("path", example->path),
+                            json_text("detail", example->detail));
+        }
+    }
+    json_close(json);
 }
 
 /* ---- the encoding ------------------------------------------------------------------------------------------------ */
@@ -131,10 +140,11 @@ static json_t *encode_problems(const struct sync_problems *problems, bool with_e
     return json_pack("{sI so}", "count", number_of(problems->count), "examples", examples);
 }
 
-char *sync_summary_encode(const struct sync_summary *summary, bool with_examples) {
+char *sync_summary_encode(const struct sync_summary *summary, bool stays_local) {
     json_t *problems = json_object();
     for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
         if (summary->problems[kind].count > 0) {
+            const bool with_examples = stays_local || kind == SYNC_HOLD || kind == SYNC_CONFLICT;
             json_t *encoded = encode_problems(&summary->problems[kind], with_examples);
             CHECK(json_object_set_new(problems, kinds[kind].name, encoded) == 0);
         }

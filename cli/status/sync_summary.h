@@ -1,5 +1,5 @@
-/* The state of one directory of a two-way sync. The directory keeps it in a file, and stores it without the examples as
- * a key of the space FOLDER.shoal-sync. Any member of the folder can write that space, so it is untrusted input. */
+/* The state of one directory of a two-way sync. The directory keeps it in a file, and stores it as a key of the space
+ * FOLDER.shoal-sync. Any member of the folder can write that space, so it is untrusted input. */
 #ifndef SHOAL_SYNC_SUMMARY_H
 #define SHOAL_SYNC_SUMMARY_H
 
@@ -63,14 +63,15 @@ void sync_describe_time(uint64_t time_ms, char out[SYNC_TEXT_SIZE]); /* with its
 
 uint64_t sync_login_id(const struct shoal_client *client); /* the start of its key */
 
-/* Returns JSON, which the caller frees. */
-char *sync_summary_encode(const struct sync_summary *summary, bool with_examples);
+/* Returns JSON, which the caller frees. Unless it stays local, only holds and conflicts have examples. Their paths are
+ * those of shared files, while another problem may concern a private one. */
+char *sync_summary_encode(const struct sync_summary *summary, bool stays_local);
 /* Ignores unknown members, and the bytes after the JSON. Returns false if it is malformed, or of another format. */
 bool sync_summary_decode(const char *bytes, size_t size, struct sync_summary *out);
 
 /* Writes the name of a folder's space. Returns false if that would be too long. */
 bool sync_space_name(const char *folder, char out[SHOAL_SPACE_NAME_MAX + 1]);
-/* Writes the members last_sync, last_success, fetch_files, fetch_bytes, needs_attention and problems. */
+/* Writes the members last_sync, last_success, fetch_files, fetch_bytes, needs_attention, problems and examples. */
 void sync_summary_put_json(struct json_writer *json, const struct sync_summary *summary);
 
 #endif

@@ -72,7 +72,8 @@ holds "the operator sees each machine" has_machines 'length == 2 and (map(select
 expect 0 "so does a member" "$SHOAL" sync -s ben --status
 holds "as text" grep -q '^docs/family/ .* a  .* ago)  *7 deletions are held back$' stdout
 expect 0 "no listing has the records" [ -z "$(shoal 1 ls -r docs/ | grep shoal-sync)" ]
-expect 0 "nor have they any name of a file" [ -z "$(shoal 1 kv ls --json docs/family/.shoal-sync | grep 'conflict-')" ]
+holds "they name held and conflicting files" has_machines '[.[].examples[]] | group_by(.problem) | map(length) == [1, 5]
+    and (.[0][0].path | startswith("1.conflict-"))'
 expect 0 "the verdict stays" [ "$(status_json 1 .verdict)" = "$(status_json 2 .verdict)" ]
 expect 0 "the hold ends" "$SHOAL" sync --two-way --restore-held a
 holds "for the operator too" has_machines 'map(.problems.hold) | add == 0'
@@ -91,6 +92,7 @@ for gone in old new; do
     agree_on_names
     shows "an edit of a renamed file needs attention" b '.examples == [{problem: "rename", path: "old", detail: "new"}]'
     holds "also for the operator" has_machines 'any(.directory == "b" and .problems.rename == 1)'
+    expect 0 "whose record names no file of another problem" [ -z "$(shoal 1 kv ls docs/family/.shoal-sync | grep -w new)" ]
     mv "b/$gone" kept
     shows "until the $gone path is gone" b '.needs_attention | not'
     agree_on_names

@@ -186,15 +186,6 @@ static void print_json(const struct directory_status *s) {
              json_uint("store_files", s->outgoing_files), json_uint("store_bytes", s->outgoing_bytes),
              json_uint("remove_files", s->deletions), json_uint("ignored_files", s->pass->up.ignored));
     sync_summary_put_json(&json, summary);
-    json_open_array(&json, "examples");
-    for (enum sync_problem kind = 0; kind < SYNC_PROBLEM_KINDS; kind++) {
-        for (size_t i = 0; i < summary->problems[kind].example_count; i++) {
-            const struct sync_example *example = &summary->problems[kind].examples[i];
-            JSON_PUT_OBJECT(&json, NULL, json_text("problem", sync_problem_name(kind)),
-                            json_text("path", example->path), json_text("detail", example->detail));
-        }
-    }
-    json_close(&json);
     json_open_array(&json, "conflicts");
     for (size_t i = 0; i < s->local->count; i++) {
         if (is_conflict_copy(s->local->all[i]) && name_escape(s->local->all[i]->path, text, sizeof(text))) {
