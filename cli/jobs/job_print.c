@@ -13,6 +13,7 @@
 #include "crypto/minmax.h"
 #include "node/base/time_units.h"
 #include "node/system/libc.h"
+#include "node/system/system.h"
 
 #define EXIT_NOT_STARTED 126
 #define EXIT_SIGNAL_BASE 128
@@ -21,6 +22,7 @@
 #define COLUMN_GAP 2
 #define NOTE_SIZE 48
 #define PROGRESS_SIZE 128
+#define RECOVERY_MS 60000
 #define MILLI_PER_CPU 1000.0
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=/.,:@%{}"
 
@@ -92,9 +94,18 @@ static bool is_completed_run(const struct shoal_task_info *task) {
     return job_state_is_final(task->state) && task->state != SHOAL_STATE_STOPPED;
 }
 
+/* An instance without a check is ready between its crashes. An attempt that was stopped leaves a message. */
+static bool has_just_crashed_again(const struct shoal_task_info *task) {
+    const bool was_stopped = task->message && task->message[0] != '\0';
+    return task->failures > 1 && !was_stopped && sys_wall_ms() < task->started_ms + RECOVERY_MS;
+}
+
 static bool is_failing_instance(const struct shoal_task_info *task) {
-    if (task->ready || job_state_is_final(task->state)) {
+    if (job_state_is_final(task->state)) {
         return false;
+    }
+    if (task->ready) {
+        return has_just_crashed_again(task);
     }
     return task->failures > 0 || task->unhealthy;
 }
@@ -223,7 +234,7 @@ void job_print_members(struct json_writer *writer, const struct shoal_job_info *
     }
 }
 
-static void print_history_members(struct json_writer *writer, struct shoal_op *view, const struct shoal_job_info *job) {
+void job_print_history_members(struct json_writer *writer, struct shoal_op *view, const struct shoal_job_info *job) {
     const struct job_history history = job_history(view, job);
     const char *state = NULL;
     if (history.state != SHOAL_STATE_PENDING) {
@@ -253,7 +264,7 @@ void job_print_detail_members(struct json_writer *writer, struct shoal_op *view,
     const struct shoal_agent_info *agent;
     const char *pinned[SHOAL_JOB_FILES_MAX + 1];
     job_print_members(writer, job);
-    print_history_members(writer, view, job);
+    job_print_history_members(writer, view, job);
     JSON_PUT(writer, json_hex("key", job->key.bytes, sizeof(job->key.bytes)), optional_time("expires", job->expires_ms),
              json_texts("on", spec->selector, SIZE_MAX), json_texts("environment", spec->environment, SIZE_MAX),
              json_texts("inputs", spec->inputs, SIZE_MAX), json_texts("outputs", spec->outputs, SIZE_MAX),
@@ -408,7 +419,7 @@ static void print_list_json(struct shoal_op *view, bool all) {
         }
         json_open_object(&list, NULL);
         job_print_members(&list, job);
-        print_history_members(&list, view, job);
+        job_print_history_members(&list, view, job);
         json_close(&list);
     }
     json_end(&list);

@@ -25,6 +25,7 @@ void job_print_details(struct shoal_op *view, const char *name, bool json);
 void job_print_detail_members(struct json_writer *writer, struct shoal_op *view, const char *name,
                               const struct shoal_job_info *job);
 void job_print_members(struct json_writer *writer, const struct shoal_job_info *job);
+void job_print_history_members(struct json_writer *writer, struct shoal_op *view, const struct shoal_job_info *job);
 void job_print_task_members(struct json_writer *writer, const struct shoal_task_info *task);
 /* Prints on standard error why no agent takes the job. Prints nothing and returns false if one fits. */
 bool job_print_obstacles(struct shoal_op *view, const char *name);
