@@ -22,7 +22,7 @@ struct web_command {
     struct web_options server;
     const char *hosts[HOSTS_MAX];
     const char *access_log;
-    char url[WEB_URL_SIZE], host[WEB_HOST_SIZE], base_path[WEB_PATH_SIZE];
+    char url[WEB_URL_SIZE], host[WEB_HOST_SIZE], base_path[WEB_PATH_SIZE], s3_url[WEB_URL_SIZE];
     uint64_t token_ms;
 };
 
@@ -79,7 +79,7 @@ static const struct web_verb {
     const char *options;
     int (*run)(struct web_command *c, struct shoal *s); /* closes the handle */
 } verbs[] = {
-    {"", "when serving", "listen cert key host base-path open-metrics sse-for-clients access-log assets", serve},
+    {"", "when serving", "listen cert key host base-path s3-url open-metrics sse-for-clients access-log assets", serve},
     {"login", "with 'login'", "url offline", print_link},
     {"token", "with 'token'", "valid-for", print_token},
 };
@@ -110,6 +110,16 @@ static int read_url(const struct cli_value *value) {
     if (!web_parse_url(value->text, c->url, c->host)) {
         return cli_refuse(value->args, "--url needs the address of the dashboard, such as https://shoal.example.com");
     }
+    return CLI_END;
+}
+
+static int read_s3_url(const struct cli_value *value) {
+    struct web_command *c = value->state;
+    char host[WEB_HOST_SIZE];
+    if (!web_parse_url(value->text, c->s3_url, host)) {
+        return cli_refuse(value->args, "--s3-url needs the address of an S3 gateway, such as https://s3.example.com");
+    }
+    c->server.s3_url = c->s3_url;
     return CLI_END;
 }
 
@@ -177,6 +187,7 @@ static const struct cli_option options[] = {
     {"host", 0, "NAME", "Accept this host name, besides localhost and numeric addresses.", .read = read_host,
      .repeats = true},
     {"base-path", 0, "PATH", "Serve below this path of a reverse proxy, such as /shoal.", .read = read_base_path},
+    {"s3-url", 0, "URL", "Show public files under this address of an S3 gateway.", .read = read_s3_url},
     {"open-metrics", 0, NULL, "Serve /metrics without a login.", CLI_FLAG(struct web_command, server.open_metrics)},
     {"sse-for-clients", 0, NULL, "Also decrypt SSE-S3 files for clients without admin access.",
      CLI_FLAG(struct web_command, server.sse_for_clients)},

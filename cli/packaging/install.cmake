@@ -33,7 +33,7 @@ install(FILES ${packaging}/shoal-sync@.service DESTINATION lib/systemd/user)
 install(FILES ${packaging}/shoal-user.service DESTINATION lib/systemd/user RENAME shoal.service)
 
 file(GLOB manual CONFIGURE_DEPENDS cli/manual/*)
-set(other_docs README.md CHANGELOG.md crypto/TRUST.md node/base/METRICS.md)
+set(other_docs README.md CHANGELOG.md crypto/TRUST.md node/base/METRICS.md cli/gateways/web/API.md)
 add_custom_command(OUTPUT ${packaging_out}/doc/README.md
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} "-DOTHERS=${other_docs}" -DOUT=${packaging_out}/doc
           -P ${packaging}/stage_docs.cmake

@@ -49,6 +49,7 @@ SAMPLES = {
     "DELETE /api/file": {"name": "secret/file"},
     "GET /api/public": {"name": "secret/file"},
     "GET /api/versions": {"name": "secret/file"},
+    "DELETE /api/versions": {"name": "secret/file", "version": NO_VERSION},
     "POST /api/undo": {"name": "secret/file"},
     "GET /api/content": {"name": "secret/file"},
     "PUT /api/content": {"name": "secret/file"},
@@ -67,6 +68,7 @@ SAMPLES = {
     "PATCH /api/clients": {"name": "reader", "access": "read"},
     "GET /api/jobs": {"pool": "secret"},
     "GET /api/job": {"pool": "secret", "name": "secret-job"},
+    "GET /api/job/items": {"pool": "secret", "name": "secret-job"},
     "GET /api/job/log": {"pool": "secret", "name": "secret-job"},
     "DELETE /api/clients": {"name": "reader"},
     "POST /api/s3-keys": {"name": "secret-new"},
@@ -156,8 +158,8 @@ class Case(unittest.TestCase):
 
 
 class Table(Case):
-    def test_the_manual_documents_each_route_with_its_rights_and_parameters(self):
-        text = (TOP / "cli/manual/web-api.md").read_text()
+    def test_the_reference_documents_each_route_with_its_rights_and_parameters(self):
+        text = (TOP / "cli/gateways/web/API.md").read_text()
         rows = re.findall(r"^\| `([A-Z]+ /\S*)`(.*?) \| (.*?) \|", text, re.MULTILINE)
         self.assertCountEqual([row[0] for row in rows], ROUTES)
         for route, parameters, need in rows:
@@ -847,6 +849,41 @@ class Files(Case):
         self.expect(400, admin.send("PUT /api/content", {"name": "files/folder/"}, b"text"))
         self.expect(404, admin.send("GET /api/file", {"name": "files/folder/"}))
 
+    def test_no_new_name_has_a_dot_for_a_folder(self):
+        with self.nothing_changes():
+            for name in ("secret/../f", "secret/./f", "secret/a/..", ".."):
+                self.expect(400, admin.send("PUT /api/content", {"name": name}, b"x"), name)
+                for route in ("POST /api/copy", "POST /api/move"):
+                    self.expect(400, admin.send(route, {"from": "secret/file", "to": name}), name)
+        admin.ok("PUT /api/content", b"x", name="dotted/.../..a/.b")
+
+    def test_only_an_old_version_is_erased(self):
+        for bucket, setting in (("erased", "versions=5"), ("erased-marks", "versioning=enabled"), ("erased-fs", "layout=fs")):
+            shoal("bucket", "create", bucket, setting)
+            name = {"name": f"{bucket}/f"}
+            old, current = (writer.ok("PUT /api/content", text, **name)["version"] for text in (b"1", b"2"))
+            self.assertEqual([f["version"] for f in reader.ok("GET /api/files", prefix=f"{bucket}/", replaced=1)["files"]], [old])
+            for version in (current, "0" * 32):
+                self.expect(404, writer.send("DELETE /api/versions", {**name, "version": version}), (bucket, version))
+            writer.ok("DELETE /api/versions", **name, version=old)
+            self.assertEqual([v["version"] for v in reader.ok("GET /api/versions", **name)["versions"]], [current])
+            with self.assertRaisesRegex(AssertionError, "no such version"):
+                shoal("rm", "--version", current, name["name"])
+            self.assertEqual(shoal("cat", name["name"]), "2")
+
+    def test_no_undo_returns_a_version_that_a_rule_would_delete_again(self):
+        rule = "<Status>Enabled</Status><Filter/><Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>"
+        name, row = {"name": "overdue/f"}, ("s3-system/config", "bucket/overdue/0/lifecycle")
+        version = writer.ok("PUT /api/content", b"1", **name)["version"]
+        writer.ok("DELETE /api/file", **name)
+        shoal("kv", "put", *row, f"<LifecycleConfiguration><Rule><ID>r</ID>{rule}</Rule></LifecycleConfiguration>")
+        for parameters in (name, {**name, "version": version}):
+            self.assertIn(b"delete it again", self.expect(409, writer.send("POST /api/undo", parameters)).body)
+        shoal("kv", "rm", *row)
+        admin.ok("PATCH /api/buckets", name="overdue", settings={"expire": "1 days"})
+        writer.ok("POST /api/undo", **name)
+        admin.ok("PATCH /api/buckets", name="overdue", settings={"expire": "never"})
+
     def test_an_interrupted_upload_stores_nothing(self):
         host, port = web.address.split(":")
         headers = "".join(f"{name}: {value}\r\n" for name, value in {**admin.headers, "Host": web.address}.items())
@@ -881,8 +918,9 @@ class Files(Case):
 
     def test_a_zip_file_has_the_folder_or_the_selection_and_no_path_leaves_it(self):
         files = {"a": b"1", "ab": b"", "sub/é": os.urandom(3 * 2**20 + 1), "sub/empty/": b""}
-        for key, content in {**files, "../x\\..": b"2"}.items():
+        for key, content in files.items():
             admin.ok("PUT /api/content", content, name=f"zipped/d/{key}")
+        shoal("put", "-", "zipped/d/../x\\..", stdin=b"2")
         admin.ok("PUT /api/content", b"neighbour", name="zipped/d2")
         self.assertTrue(zip_of(reader, prefix="zipped/d/") == {**files, "_../x__..": b"2"})
         self.assertEqual(list(zip_of(reader, prefix="zipped/d/", only='["a", "sub/"]')), ["a", "sub/empty/", "sub/é"])
@@ -958,6 +996,10 @@ class Files(Case):
                 admin.ok("DELETE /api/file", name=name)
             removed = self.pages("GET /api/files", "files", prefix=prefix, removed=1)
             self.assertEqual([f["name"] for f in removed], names[1:6])
+            for name in names[2:5]:
+                admin.ok("PUT /api/content", b"returned", name=name)
+            replaced = self.pages("GET /api/files", "files", prefix=prefix, replaced=1)
+            self.assertEqual([f["name"] for f in replaced], [names[0], *names[2:5]])
 
     def test_pages_of_keys(self):
         for key in ("a", "b1", "b2", "b3", "b4", "c"):
@@ -975,7 +1017,7 @@ class Files(Case):
         bucket = next(b for b in admin.ok("GET /api/buckets")["buckets"] if b["name"] == "kept")
         self.assertLessEqual(wanted.items(), bucket.pop("settings").items())
         self.assertIs(bucket["public"], False)
-        details = {"layout": "flat", "sse": "off", "expiry_stalled": False, "share_links": 0}
+        details = {"expiry_stalled": False, "share_links": 0}
         self.assertEqual(bucket | details, shoal_json("bucket", "stat", "kept"))
         stored = [writer.ok("PUT /api/content", text, name="kept/f")["version"] for text in (b"1", b"2", b"3")]
         writer.ok("PUT /api/content", b"other", name="kept/f2")
@@ -1177,6 +1219,8 @@ class Access(Case):
         wait_for(lambda: shoal_json("client", "show", "app")["last_connected"])
         self.assertEqual(admin.ok("GET /api/clients")["clients"], shoal_json("client", "ls"))
         self.assertEqual(shoal_json("client", "show", "app")["prefixes"], ["app/"])
+        for parameter in ("prefixes", "write_prefixes"):
+            self.expect(400, admin.send("PATCH /api/clients", {"name": "app", "access": "read", parameter: ["photos"]}))
         admin.ok("POST /api/nodes/invite", uses=7)
         (ticket,) = (t for t in admin.ok("GET /api/tickets")["tickets"] if t["uses"] == 7)
         admin.ok("DELETE /api/tickets", id=ticket["id"])
@@ -1325,12 +1369,14 @@ class Swarm(Case):
             self.assertEqual(overview()["status"]["verdict"]["reasons"][0]["state"], "degraded")
             pause(2)
             wait_for(lambda: arc_states(admin) == {"leaderless"})
+            self.assertIn(b"no quorum", self.expect(503, web.nobody.send("GET /healthz", {"swarm": 1})).body)
             self.assertIn(b"--offline", self.expect(503, web.nobody.open(web.link())).body)
             self.assertFalse(overview(web.browser(OFFLINE))["stale"])
             wait_for(lambda: b"\nshoal_swarm_health 2\n" in self.expect(200, monitor.send("GET /metrics")).body)
             self.expect(503, revoked.send("GET /metrics"))
             pause(1)
             wait_for(lambda: overview()["stale"])
+            wait_for(lambda: "node does not respond" in overview()["error"])
         wait_for(lambda: not overview()["stale"] and overview()["status"]["verdict"]["state"] == "ok")
 
 

@@ -12,6 +12,7 @@
 #define TICKET_MAX_MS (30 * WEB_DAY_MS)
 #define TICKET_USES_MAX 10000
 #define SUMMARY_MAX 1024 /* bytes; an audit event has fewer */
+#define OWNERS_TIMEOUT_MS 3000
 #define CLIENT_MAX_MS (3650 * WEB_DAY_MS)
 
 /* ---- tickets ---------------------------------------------------------------------------------------------------- */
@@ -58,9 +59,24 @@ void web_route_invite_node(struct web_request *r) {
     }
 }
 
+/* The swarm would put a prefix without a slash into the bucket "default", although it looks like a bucket's name. */
+static const char *const *read_prefixes(struct web_request *r, const char *parameter, size_t *ret_count) {
+    const char *const *prefixes = web_texts(r, parameter, ret_count);
+    for (size_t i = 0; i < *ret_count; i++) {
+        const char *text = prefixes[i];
+        if (!strchr(text, '/')) {
+            web_fail(
+                r, SHOAL_ERR_INVALID,
+                "%s: write '%.64s/' for the bucket of that name, or 'default/%.64s' for names in the default bucket",
+                parameter, text, text);
+        }
+    }
+    return prefixes;
+}
+
 static void read_client_rights(struct web_request *r, struct shoal_invite_options *options) {
-    options->prefixes = web_texts(r, "prefixes", &options->prefix_count);
-    options->write_prefixes = web_texts(r, "write_prefixes", &options->write_prefix_count);
+    options->prefixes = read_prefixes(r, "prefixes", &options->prefix_count);
+    options->write_prefixes = read_prefixes(r, "write_prefixes", &options->write_prefix_count);
     const char *access = web_text(r, "access", options->write_prefix_count > 0 ? "read" : "write");
     for (enum shoal_access a = SHOAL_ACCESS_READ; a <= SHOAL_ACCESS_MONITOR; a++) {
         if (strcmp(access, shoal_access_name(a)) == 0) {
@@ -157,6 +173,21 @@ void web_route_revoke_client(struct web_request *r) {
 
 /* ---- S3 keys ---------------------------------------------------------------------------------------------------- */
 
+/* The buckets are in all arcs. The keys must be listed, and revoked, while one of those is unavailable. */
+static void owners_arrived(struct web_request *r) {
+    const struct shoal_bucket *bucket;
+    int rc;
+    while ((rc = shoal_bucket_next(r->op, &bucket)) == 0) {
+        if (bucket->record.created_ms != 0) {
+            JSON_PUT_OBJECT(&r->json, NULL, json_text("bucket", bucket->name), json_text("id", bucket->record.owner));
+        }
+    }
+    if (rc != SHOAL_PENDING) {
+        json_close(&r->json);
+        WEB_SEND(r, json_bool("owners_complete", rc == SHOAL_DONE));
+    }
+}
+
 /* A record that this release cannot read is still listed, so that it can be removed. */
 static void s3_keys_arrived(struct web_request *r) {
     const struct shoal_key *row;
@@ -178,7 +209,10 @@ static void s3_keys_arrived(struct web_request *r) {
     }
 
     if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
-        web_send(r);
+        json_close(&r->json);
+        json_open_array(&r->json, "owners");
+        web_follow_stream(r, shoal_op_set_timeout(shoal_bucket_list(r->shoal, NULL), OWNERS_TIMEOUT_MS),
+                          owners_arrived);
     }
 }
 

@@ -172,7 +172,6 @@ static bool signer_has_left(const struct web_request *r, const struct web_sessio
 }
 
 static void use_session(struct web_request *r, const struct web_session *session) {
-    r->csrf = derive(r, "web csrf", r->cookie);
     r->expires_ms = session->expires_ms;
     if (signer_has_left(r, session)) {
         web_fail(r, SHOAL_ERR_AUTH, "the node that made your login link has left the swarm; " WEB_NEW_LINK);
@@ -232,6 +231,10 @@ void web_authenticate(struct web_request *r, web_step *next) {
 
     struct web_session *session = web_session_find(r->service->sessions, cookie, now_ms);
     r->cookie = cookie;
+    r->csrf = derive(r, "web csrf", cookie);
+    if (r->route && r->route->handler == web_route_logout && is_from_own_page(r)) {
+        web_set_cookie(r, "", 0); /* The browser is logged out even if an outage fails the following steps. */
+    }
     if (session && (session->offline || now_ms - session->checked_ms < RECHECK_MS)) {
         use_session(r, session);
         return;
@@ -245,13 +248,34 @@ void web_authenticate(struct web_request *r, web_step *next) {
 
 /* ---- routes ------------------------------------------------------------------------------------------------------ */
 
+static bool has_whole_bucket(const char *const *prefixes, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        if (strcspn(prefixes[i], "/") + 1 == strlen(prefixes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_create_buckets(const struct web_request *r) {
+    const struct shoal_client *user = r->user;
+    if (r->s3) {
+        return web_s3_creates_buckets(r);
+    }
+    if (user->access == SHOAL_ACCESS_READ) {
+        return has_whole_bucket(user->write_prefixes, user->write_prefix_count);
+    }
+    return user->prefix_count == 0 || has_whole_bucket(user->prefixes, user->prefix_count);
+}
+
 void web_route_session(struct web_request *r) {
     const struct shoal_client *user = r->user;
     WEB_SEND(r, json_text("name", user->name), json_text("access", shoal_access_name(user->access)),
              json_texts("prefixes", user->prefixes, user->prefix_count),
              json_texts("write_prefixes", user->write_prefixes, user->write_prefix_count),
-             json_bool("local", r->subject[0] == '\0'), json_bool("s3_key", r->s3 != NULL), json_text("csrf", r->csrf),
-             json_time("expires", r->expires_ms), json_text("release", shoal_release()));
+             json_bool("local", r->subject[0] == '\0'), json_bool("s3_key", r->s3 != NULL),
+             json_bool("creates_buckets", may_create_buckets(r)), json_text("s3_url", r->service->s3_url),
+             json_text("csrf", r->csrf), json_time("expires", r->expires_ms), json_text("release", shoal_release()));
 }
 
 static void record_removed(struct web_request *r) {
@@ -273,7 +297,6 @@ void web_route_logout(struct web_request *r) {
     const struct web_session *session = web_session_find(r->service->sessions, r->cookie, sys_wall_ms());
     const bool offline = session && session->offline;
     web_session_end(r->service->sessions, r->cookie);
-    web_set_cookie(r, "", 0);
     if (offline) {
         web_send(r);
         return;

@@ -1,5 +1,6 @@
 /* The routes of buckets and their settings. */
 #include "cli/bucket/description.h"
+#include "cli/bucket/sse.h"
 #include "cli/bucket/text.h"
 #include "cli/bucket/warnings.h"
 #include "cli/gateways/s3/auth/grant_sweep.h"
@@ -41,6 +42,7 @@ static const char *bucket_name(struct web_request *r) {
 
 struct web_bucket_list {
     struct shoal_bucket buckets[WEB_PAGE_MAX];
+    const struct shoal_bucket *current; /* which is being printed */
     size_t count;
     bool more, has_expiry, has_owners;
 };
@@ -55,14 +57,29 @@ static void print_effects(struct web_request *r) {
     print_next_bucket(r);
 }
 
+static void kind_arrived(struct web_request *r) {
+    const struct web_bucket_list *list = r->state;
+    int layout, sse;
+    const int rc = shoal_bucket_layout_result(r->op, &layout);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    if (rc == 0 && shoal_bucket_sse_result(r->op, &sse) == 0) {
+        JSON_PUT(&r->json, json_text("layout", layout == SHOAL_LAYOUT_FS ? "fs" : "flat"),
+                 json_text("sse", bucket_sse_name(sse)));
+    }
+    web_load_bucket(r, list->current->name, print_effects);
+}
+
 static void policy_arrived(struct web_request *r) {
-    const struct shoal_bucket *bucket = &((const struct web_bucket_list *)r->state)->buckets[json_count(&r->json)];
+    const struct shoal_bucket *bucket = ((const struct web_bucket_list *)r->state)->current;
     struct shoal_storage_policy policy;
     if (take_policy(r, &policy)) {
         json_open_object(&r->json, NULL);
         bucket_print_members(&r->json, bucket, &policy);
         bucket_print_settings(&r->json, bucket, &policy);
-        web_load_bucket(r, bucket->name, print_effects);
+        web_s3_put_writable(r, bucket);
+        web_follow(r, shoal_bucket_key_id(r->service->shoal, bucket->name), kind_arrived);
     }
 }
 
@@ -75,9 +92,10 @@ static void election_arrived(struct web_request *r) {
 }
 
 static void print_next_bucket(struct web_request *r) {
-    const struct web_bucket_list *list = r->state;
+    struct web_bucket_list *list = r->state;
     if (json_count(&r->json) < list->count) {
-        web_follow(r, shoal_bucket_storage(r->shoal, list->buckets[json_count(&r->json)].name), policy_arrived);
+        list->current = &list->buckets[json_count(&r->json)];
+        web_follow(r, shoal_bucket_storage(r->shoal, list->current->name), policy_arrived);
         return;
     }
     json_close(&r->json);

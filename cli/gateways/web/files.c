@@ -1,20 +1,33 @@
-/* The routes of listings, versions, removal, undo, copies and moves. */
+/* The routes of listings, versions, removal, copies and moves. */
 #include "cli/tree/list/file_json.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
 #include "cli/gateways/web/s3_user.h"
 #include "cli/lib/shoal_encryption.h"
 
-#define REMOVED_SCAN_MAX 5000 /* names that one page of removed files examines */
+#define SCANNED_MAX 5000 /* names that one page of old versions examines */
 
 /* ---- folders ---------------------------------------------------------------------------------------------------- */
 
+enum web_listed { LISTED_CURRENT, LISTED_REMOVED, LISTED_REPLACED };
+
+/* A page has at most one entry for each name. The listing has a name's current version first, and then its old ones. */
 struct web_listing {
     uint64_t limit, scanned;
-    bool removed;
+    enum web_listed kind;
+    bool takes_markers;
+    bool awaits_old;    /* the next old version of the last name is its entry */
     uint64_t marked_ms; /* the date of the last delete marker, which has ended the version that follows it */
     char last[SHOAL_FILE_KEY_MAX + 1]; /* the key of the last name */
 };
+
+/* The time for which a bucket keeps an old version follows from these members. */
+static void put_ending(struct json_writer *json, const struct shoal_file *file) {
+    if (file->is_old) {
+        JSON_PUT(json, json_or_null(file->ended_ms != 0, json_time("ended", file->ended_ms)),
+                 json_bool("history", file->is_automatic), json_bool("versioned", file->is_versioned));
+    }
+}
 
 static void put_entry(struct json_writer *json, const struct shoal_file *file, bool versions) {
     char mode[FILE_MODE_SIZE], changed[FORMAT_TIME_MAX];
@@ -23,35 +36,46 @@ static void put_entry(struct json_writer *json, const struct shoal_file *file, b
     if (!file->is_folder && file_source(&file->attributes, mode, changed)) {
         JSON_PUT(json, json_text("changed", changed));
     }
+    put_ending(json, file);
     json_close(json);
+}
+
+static void put_removed(struct web_request *r, const struct web_listing *listing, const struct shoal_file *file) {
+    const uint64_t removed_ms = r->s3 ? listing->marked_ms : file->ended_ms; /* S3's view has no end times */
+    json_open_object(&r->json, NULL);
+    file_json_entry(&r->json, file, false, false);
+    JSON_PUT(&r->json, json_or_null(removed_ms != 0, json_time("removed", removed_ms)));
+    put_ending(&r->json, file);
+    json_close(&r->json);
 }
 
 /* Returns false if the page is full. */
 static bool take_entry(struct web_request *r, struct web_listing *listing, const struct shoal_file *file) {
-    const bool is_further_version = listing->removed && strcmp(file->key, listing->last) == 0;
     if (file->is_marker) {
         listing->marked_ms = file->modified_ms;
     }
-    if (is_further_version || file->is_marker || !web_s3_may_list(r, file)) {
-        return true; /* a further version, one without content, or a hidden name */
+    if ((file->is_marker && !listing->takes_markers) || !web_s3_may_list(r, file)) {
+        return true;
     }
-    if (json_count(&r->json) == listing->limit) {
-        return false;
+    if (listing->kind != LISTED_CURRENT && strcmp(file->key, listing->last) == 0) {
+        if (listing->awaits_old) {
+            put_entry(&r->json, file, false);
+        }
+        listing->awaits_old = false;
+        return true;
     }
-    if (listing->scanned == REMOVED_SCAN_MAX) {
+    if (json_count(&r->json) == listing->limit || listing->scanned == SCANNED_MAX) {
         return false;
     }
 
+    const bool exists = !file->is_old && !file->is_marker;
     listing->scanned++;
+    listing->awaits_old = listing->kind == LISTED_REPLACED && exists;
     (void)snprintf(listing->last, sizeof(listing->last), "%s", file->key);
-    if (!listing->removed) {
+    if (listing->kind == LISTED_CURRENT) {
         put_entry(&r->json, file, false);
-    } else if (file->is_old) {
-        const uint64_t removed_ms = r->s3 ? listing->marked_ms : file->ended_ms; /* S3's view has no end times */
-        json_open_object(&r->json, NULL);
-        file_json_version(&r->json, file);
-        JSON_PUT(&r->json, json_or_null(removed_ms != 0, json_time("removed", removed_ms)));
-        json_close(&r->json);
+    } else if (listing->kind == LISTED_REMOVED && !exists) {
+        put_removed(r, listing, file);
     }
     return true;
 }
@@ -69,26 +93,38 @@ static void entries_arrived(struct web_request *r) {
     }
 }
 
+static enum web_listed read_listed(struct web_request *r) {
+    const bool removed = web_flag(r, "removed"), replaced = web_flag(r, "replaced");
+    if (removed && replaced) {
+        web_fail(r, SHOAL_ERR_INVALID, "give either 'removed' or 'replaced'");
+    }
+    if (removed) {
+        return LISTED_REMOVED;
+    }
+    return replaced ? LISTED_REPLACED : LISTED_CURRENT;
+}
+
 void web_route_files(struct web_request *r) {
     struct web_listing *listing = web_new_state(r, sizeof(*listing));
+    struct shoal_list_options options = {.size = sizeof(options), .after = web_text(r, "after", "")};
     const char *prefix = web_text(r, "prefix", "");
-    const char *after = web_text(r, "after", "");
     const bool recursive = web_flag(r, "recursive");
     listing->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
-    listing->removed = web_flag(r, "removed");
+    listing->kind = read_listed(r);
+    listing->takes_markers = web_flag(r, "markers");
     if (r->over) {
         return;
     }
 
-    (void)snprintf(listing->last, sizeof(listing->last), "%s", after);
+    if (listing->kind == LISTED_CURRENT) {
+        options.folders = !recursive;
+        options.page_size = (uint32_t)listing->limit + 1;
+    } else {
+        options.old_versions = true;
+    }
+    (void)snprintf(listing->last, sizeof(listing->last), "%s", options.after);
     json_open_array(&r->json, "files");
-    web_follow(
-        r,
-        web_s3_list(r, prefix,
-                    SHOAL_OPTIONS(shoal_list_options, .folders = !recursive && !listing->removed,
-                                  .old_versions = listing->removed, .end_times = listing->removed, .after = after,
-                                  .page_size = listing->removed ? 0 : (uint32_t)listing->limit + 1)),
-        entries_arrived);
+    web_follow(r, web_s3_list(r, prefix, &options), entries_arrived);
 }
 
 /* ---- one file --------------------------------------------------------------------------------------------------- */
@@ -190,19 +226,21 @@ void web_route_remove_file(struct web_request *r) {
     }
 }
 
-void web_route_undo(struct web_request *r) {
+/* The swarm finds only an old version or a marker this way, so no concurrent undo can cost the current file. */
+void web_route_erase_version(struct web_request *r) {
     const char *name = web_file_name(r, "name");
-    const struct shoal_version version = web_version(r);
-    const struct shoal_change_options options = {
-        .size = sizeof(options), .version = version, .if_absent = web_flag(r, "if_absent")};
+    const struct shoal_change_options options = {.size = sizeof(options), .version = web_version(r)};
+    if (!web_version_is_set(&options.version)) { /* That would remove the file. */
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such version");
+    }
     if (!r->over) {
-        web_finish(r, shoal_restore(r->shoal, name, &options));
+        web_finish(r, shoal_remove(r->shoal, name, &options));
     }
 }
 
 static void transfer(struct web_request *r, bool moves) {
     const char *from = web_file_name(r, "from");
-    const char *to = web_file_name(r, "to");
+    const char *to = web_new_file_name(r, "to");
     const struct shoal_change_options options = {.size = sizeof(options), .if_absent = web_flag(r, "if_absent")};
     if (r->over) {
         return;

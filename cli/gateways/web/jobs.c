@@ -1,8 +1,9 @@
-/* The routes of pools, agents, jobs and their logs. */
+/* The routes of pools, agents, jobs, and their items and logs. */
 #include "cli/jobs/agent_admin.h"
 #include "cli/jobs/job_print.h"
 #include "cli/jobs/log_format.h"
 #include "cli/jobs/log_reader.h"
+#include "cli/jobs/task_list.h"
 #include "cli/term/parse.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/space_walk.h"
@@ -38,6 +39,7 @@ static void send_jobs(struct web_request *r) {
     for (size_t i = 0; shoal_pool_job(r->op, NULL, i, &job) == 0; i++) {
         json_open_object(&r->json, NULL);
         job_print_members(&r->json, job);
+        job_print_history_members(&r->json, r->op, job);
         json_close(&r->json);
     }
 
@@ -98,6 +100,91 @@ void web_route_restart_job(struct web_request *r) {
 
 void web_route_run_job(struct web_request *r) {
     control_job(r, shoal_job_run);
+}
+
+/* ---- items ------------------------------------------------------------------------------------------------------ */
+
+/* A list may have 128 MiB, so it is read as a stream. Each item is terminated, and followed by the pins of its inputs.
+ */
+struct web_job_items {
+    uint64_t first, wanted[WEB_PAGE_MAX]; /* tasks, in order */
+    size_t wanted_count, pins_size;
+    uint64_t task; /* whose item comes next */
+    size_t skip, size;
+    char item[TASK_ITEM_MAX];
+};
+
+static bool has_all_items(const struct web_request *r) {
+    return json_count(&r->json) == ((const struct web_job_items *)r->state)->wanted_count;
+}
+
+static void end_item(struct web_request *r, struct web_job_items *items) {
+    if (items->task == items->wanted[json_count(&r->json)]) {
+        JSON_PUT_OBJECT(&r->json, NULL, json_uint("task", items->task),
+                        json_sized_text("item", items->item, items->size));
+    }
+    items->task++;
+    items->size = 0;
+    items->skip = items->pins_size;
+}
+
+static void take_list(struct web_request *r, const uint8_t *bytes, size_t size) {
+    struct web_job_items *items = r->state;
+    for (size_t i = 0; i < size && !has_all_items(r); i++) {
+        if (items->skip > 0) {
+            items->skip--;
+        } else if (bytes[i] == '\0') {
+            end_item(r, items);
+        } else if (items->size < sizeof(items->item)) {
+            items->item[items->size++] = (char)bytes[i];
+        }
+    }
+}
+
+static void list_arrived(struct web_request *r) {
+    const uint8_t *bytes;
+    size_t size;
+    int rc = 0;
+    while (!has_all_items(r) && (rc = shoal_read(r->op, &bytes, &size)) == 0) {
+        take_list(r, bytes, size);
+    }
+    if (web_has_result(r, rc)) {
+        web_send(r);
+    }
+}
+
+static void select_items(struct web_request *r) {
+    struct web_job_items *items = r->state;
+    const struct shoal_job_info *job = named_job(r);
+    const struct shoal_task_info *task;
+    if (!job) {
+        return;
+    }
+    for (size_t i = 0; items->wanted_count < WEB_PAGE_MAX && shoal_pool_task(r->op, job->spec->name, i, &task) == 0;
+         i++) {
+        if (task->task >= items->first && task->task < job->spec->item_count) {
+            items->wanted[items->wanted_count++] = task->task;
+        }
+    }
+    for (shoal_strings input = job->spec->inputs; input && *input; input++) {
+        items->pins_size += sizeof(struct shoal_job_pin);
+    }
+
+    json_open_array(&r->json, "items");
+    if (job->list) {
+        take_list(r, job->list, job->list_size);
+    }
+    if (job->list || has_all_items(r)) {
+        web_send(r);
+    } else {
+        web_follow(r, shoal_get(r->shoal, job->list_file, NULL), list_arrived);
+    }
+}
+
+void web_route_job_items(struct web_request *r) {
+    struct web_job_items *items = web_new_state(r, sizeof(*items));
+    items->first = web_count(r, "first", 0, 0, INT64_MAX);
+    read_pool(r, select_items);
 }
 
 /* ---- logs ------------------------------------------------------------------------------------------------------- */

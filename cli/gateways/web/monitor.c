@@ -25,7 +25,14 @@
 #define VERDICT_MIN_MS 2000
 #define VERDICT_PER_NODE_MS 150
 #define ACTIVITY_PER_NODE_MS 100
+#define SILENCE_MS 800 /* A node responds to a plain status from its memory. */
 #define ERROR_SIZE 768
+#define NO_OWN_NODE "the dashboard's node does not respond; start that node, or open the dashboard on another one"
+#define NO_REMOTE_NODE \
+    "the dashboard reaches no node, or the swarm has no quorum; run 'shoal status' on a node to see which"
+#define NO_QUORUM                                                                                                    \
+    "all or part of the swarm has no quorum, so requests wait; start the nodes that are down, which 'shoal status' " \
+    "names"
 
 struct web_monitor {
     struct shoal *shoal;
@@ -34,6 +41,7 @@ struct web_monitor {
     uint64_t watched_until_ms, polled_at_ms, verdict_at_ms, activity_at_ms;
     struct web_activity *activity;
     struct eta eta;
+    bool awaits_status, has_missed_status, lacks_quorum; /* by the last plain status */
 
     struct web_reading reading;
     struct shoal_op *status_op; /* owns reading.swarm */
@@ -220,11 +228,18 @@ static void status_arrived(struct shoal_op *op, void *ctx) {
     struct web_monitor *m = ctx;
     const struct shoal_swarm *swarm;
     const int rc = shoal_status_result(op, &swarm);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    m->awaits_status = false;
+    m->has_missed_status = shoal_status_is_transient(rc);
     if (!has_result(m, rc)) {
         return;
     }
+    m->lacks_quorum = swarm->arcs_leaderless > 0;
     const struct digest fingerprint = fingerprint_of(swarm);
-    if (digest_equal(&fingerprint, &m->fingerprint)) {
+    const uint64_t verdict_period_ms = MAX(VERDICT_MIN_MS, member_count(m) * VERDICT_PER_NODE_MS);
+    if (digest_equal(&fingerprint, &m->fingerprint) && !is_due(m, m->verdict_at_ms, verdict_period_ms)) {
         confirm(m);
     } else {
         follow(m, shoal_status_get(m->shoal, true), verdict_arrived);
@@ -235,9 +250,9 @@ static void poll_if_due(struct web_monitor *m) {
     if (m->op || !is_due(m, m->polled_at_ms, TICK_MS)) {
         return;
     }
-    const bool verdict = is_due(m, m->verdict_at_ms, MAX(VERDICT_MIN_MS, member_count(m) * VERDICT_PER_NODE_MS));
     m->polled_at_ms = shoal_now_ms();
-    follow(m, shoal_status_get(m->shoal, verdict), verdict ? verdict_arrived : status_arrived);
+    m->awaits_status = true;
+    follow(m, shoal_status_get(m->shoal, false), status_arrived);
 }
 
 static void timer_due(uv_timer_t *timer) {
@@ -258,6 +273,17 @@ void web_monitor_await(struct web_monitor *m, struct web_request *r, web_step *s
     } else {
         step(r);
     }
+}
+
+bool web_monitor_lacks_node(const struct web_monitor *m) {
+    return m->has_missed_status || (m->awaits_status && shoal_now_ms() - m->polled_at_ms >= SILENCE_MS);
+}
+
+const char *web_monitor_outage(const struct web_monitor *m) {
+    if (web_monitor_lacks_node(m)) {
+        return shoal_is_remote(m->shoal) ? NO_REMOTE_NODE : NO_OWN_NODE;
+    }
+    return m->lacks_quorum ? NO_QUORUM : NULL;
 }
 
 const struct web_reading *web_monitor_reading(const struct web_monitor *m) {

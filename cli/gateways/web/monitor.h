@@ -24,6 +24,10 @@ void web_monitor_close(struct web_monitor *m);
 
 /* Notes that a page is open, and calls `step`. If the monitor was idle, it first waits briefly for a new reading. */
 void web_monitor_await(struct web_monitor *m, struct web_request *r, web_step *step);
+/* Returns NULL, or the reason why requests wait, with its remedy. It names no node, so anyone may read it. */
+const char *web_monitor_outage(const struct web_monitor *m);
+/* Whether that reason is the node that the dashboard uses, so that the reading cannot be renewed. */
+bool web_monitor_lacks_node(const struct web_monitor *m);
 /* Valid until the caller returns to the loop. */
 const struct web_reading *web_monitor_reading(const struct web_monitor *m);
 

@@ -146,6 +146,10 @@ static void describe_departure(struct web_request *r) {
         drain_print_forecast(out, swarm, node);
     }
     CHECK(fclose(out) == 0);
+    if (!shoal_is_remote(r->service->shoal) && swarm->self == c->node) {
+        JSON_PUT(&r->json, json_text("warning", "this dashboard uses that node, and stops working when it leaves; "
+                                                "run 'shoal web' on another node first, and continue there"));
+    }
     send_outcome(r, text, true);
     free(text);
 }

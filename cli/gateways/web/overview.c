@@ -9,13 +9,19 @@
 #define STALE_MS 3000
 #define HISTORY_MS (15 * 60 * 1000)
 #define HEALTH_TIMEOUT_MS 3000
-#define NO_RESPONSE "the dashboard's node does not respond"
+#define OVERDUE "the dashboard's node has not yet reported the state of the swarm"
+
+/* Returns NULL, or the reason why the last attempt to read the swarm has failed. */
+static const char *reading_error(const struct web_request *r) {
+    const struct web_monitor *monitor = r->service->monitor;
+    return web_monitor_lacks_node(monitor) ? web_monitor_outage(monitor) : web_monitor_reading(monitor)->error;
+}
 
 /* Returns NULL after sending an error. */
 static const struct web_reading *reading_of(struct web_request *r) {
     const struct web_reading *reading = web_monitor_reading(r->service->monitor);
     if (!reading->swarm) {
-        web_fail(r, SHOAL_ERR_UNAVAILABLE, "%s", reading->error ? reading->error : NO_RESPONSE);
+        web_fail(r, SHOAL_ERR_UNAVAILABLE, "%s", reading_error(r) ? reading_error(r) : OVERDUE);
         return NULL;
     }
     return reading;
@@ -23,9 +29,9 @@ static const struct web_reading *reading_of(struct web_request *r) {
 
 static void put_status(struct web_request *r, const struct web_reading *reading) {
     const uint64_t age_ms = shoal_now_ms() - reading->confirmed_at_ms;
-    const char *error = reading->error;
+    const char *error = reading_error(r);
     if (!error && age_ms > STALE_MS) {
-        error = NO_RESPONSE;
+        error = OVERDUE;
     }
     JSON_PUT(&r->json, json_uint("age_ms", age_ms), json_bool("stale", error != NULL), json_text("error", error));
     FILE *out = json_start_value(&r->json, "status");
@@ -86,7 +92,8 @@ static void send_overview(struct web_request *r) {
     put_status(r, reading);
     put_capacity(&r->json, reading->swarm);
     put_repair(&r->json, reading);
-    WEB_SEND(r, json_uint("ring_version", reading->ring_version), json_uint("last_event", last ? last->id : 0));
+    WEB_SEND(r, json_uint("ring_version", reading->ring_version), json_uint("last_event", last ? last->id : 0),
+             json_uint("started_ms", r->service->started_ms));
 }
 
 void web_route_overview(struct web_request *r) {
@@ -199,6 +206,20 @@ static void node_responded(struct web_request *r) {
     }
 }
 
+static void send_outage(struct web_request *r) {
+    const char *outage = web_monitor_outage(r->service->monitor);
+    if (outage) {
+        web_fail(r, SHOAL_ERR_UNAVAILABLE, "%s", outage);
+    } else {
+        web_send_bytes(r, 200, "text/plain", "ok\n", strlen("ok\n"));
+    }
+}
+
+/* A client's rights need a quorum, so only a route without a login can tell every user why the others wait. */
 void web_route_health(struct web_request *r) {
-    web_follow_stream(r, shoal_op_set_timeout(shoal_rights(r->service->shoal), HEALTH_TIMEOUT_MS), node_responded);
+    if (web_flag(r, "swarm")) {
+        web_monitor_await(r->service->monitor, r, send_outage);
+    } else if (!r->over) {
+        web_follow_stream(r, shoal_op_set_timeout(shoal_rights(r->service->shoal), HEALTH_TIMEOUT_MS), node_responded);
+    }
 }

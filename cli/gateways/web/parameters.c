@@ -185,6 +185,10 @@ struct shoal_version web_version(struct web_request *r) {
     return version;
 }
 
+bool web_version_is_set(const struct shoal_version *version) {
+    return memcmp(version, &(const struct shoal_version){0}, sizeof(*version)) != 0;
+}
+
 const char *web_file_name(struct web_request *r, const char *parameter) {
     const char *text = web_text(r, parameter, "");
     char *name = http_arena_alloc(&r->arena, SHOAL_NAME_MAX + 1);
@@ -193,6 +197,16 @@ const char *web_file_name(struct web_request *r, const char *parameter) {
                  "%s: expected BUCKET/KEY, with a bucket of up to %d characters from [a-z0-9.-] "
                  "and a key of 1 to %d bytes",
                  parameter, SHOAL_BUCKET_MAX, SHOAL_FILE_KEY_MAX);
+    }
+    return name;
+}
+
+const char *web_new_file_name(struct web_request *r, const char *parameter) {
+    const char *name = web_file_name(r, parameter);
+    const char *enclosed = http_arena_printf(&r->arena, "/%s/", name);
+    if (strstr(enclosed, "/../") || strstr(enclosed, "/./")) {
+        web_fail(r, SHOAL_ERR_INVALID,
+                 "no file or folder can be named '.' or '..', because no download could create it");
     }
     return name;
 }

@@ -21,8 +21,11 @@ uint64_t web_count(struct web_request *r, const char *name, uint64_t fallback, u
 uint64_t web_duration(struct web_request *r, const char *name, uint64_t fallback_ms, uint64_t most_ms);
 /* The parameter "version"; zeros without it. */
 struct shoal_version web_version(struct web_request *r);
+bool web_version_is_set(const struct shoal_version *version);
 /* The name of a file, as listings show it. */
 const char *web_file_name(struct web_request *r, const char *parameter);
+/* The same for a name that is to be stored. It must not have a part that no directory can have. */
+const char *web_new_file_name(struct web_request *r, const char *parameter);
 /* An array of texts that are not empty, or none without the parameter. */
 const char *const *web_texts(struct web_request *r, const char *name, size_t *ret_count);
 

@@ -8,6 +8,7 @@
 #include "node/base/utf8.h"
 #include "cli/gateways/s3/buckets/bucket.h"
 #include "cli/gateways/web/handles.h"
+#include "cli/gateways/web/monitor.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 
@@ -108,9 +109,18 @@ void web_finish(struct web_request *r, struct shoal_op *op) {
     web_follow(r, op, op_ended);
 }
 
+/* The library cannot know why a deadline has passed. */
+static const char *error_text(const struct web_request *r, int rc) {
+    const char *outage = web_monitor_outage(r->service->monitor);
+    if (rc != SHOAL_ERR_TIMEOUT) {
+        return shoal_op_error(r->op);
+    }
+    return outage ? outage : "the swarm has not responded in time; retry, and see 'shoal status' if that fails too";
+}
+
 bool web_has_result(struct web_request *r, int rc) {
     if (rc < 0) {
-        web_fail(r, rc, "%s", shoal_op_error(r->op));
+        web_fail(r, rc, "%s", error_text(r, rc));
     }
     return rc >= 0 && rc != SHOAL_PENDING;
 }

@@ -48,6 +48,7 @@ struct web_service {
     const char *const *hosts; /* besides localhost and numeric addresses */
     size_t host_count;
     const char *base_path;
+    const char *s3_url; /* or NULL */
     bool open_metrics, sse_for_clients;
     const char *assets_dir; /* or NULL */
     uint64_t started_ms;    /* since 1970, by the swarm's clock */

@@ -1,4 +1,4 @@
-/* The routes of the dashboard. cli/manual/web-api.md documents each one, and tests/web reads this table. */
+/* The routes of the dashboard. API.md documents each one, and tests/web reads this table. */
 #ifndef SHOAL_WEB_ROUTES_H
 #define SHOAL_WEB_ROUTES_H
 
@@ -19,7 +19,7 @@ enum web_need {
  * '?'. POST and PATCH have their parameters in a JSON body, and the others in the query. */
 // clang-format off
 #define WEB_ROUTES(X) \
-    X(GET, "/healthz", NOTHING, health, "") \
+    X(GET, "/healthz", NOTHING, health, "swarm?") \
     X(GET, "/metrics", METRICS, metrics, "") \
     X(GET, "/metrics/buckets", READ, bucket_metrics, "after?") \
     X(GET, "/login", CODE, login, "code offline?") \
@@ -45,11 +45,12 @@ enum web_need {
     X(POST, "/api/buckets", WRITE, create_bucket, "name") \
     X(PATCH, "/api/buckets", ADMIN, set_bucket, "name settings confirm? dry_run?") \
     X(DELETE, "/api/buckets", ADMIN, remove_bucket, "name") \
-    X(GET, "/api/files", READ, files, "prefix after? limit? recursive? removed?") \
+    X(GET, "/api/files", READ, files, "prefix after? limit? recursive? removed? replaced? markers?") \
     X(GET, "/api/file", READ, file, "name version?") \
     X(DELETE, "/api/file", WRITE, remove_file, "name") \
     X(GET, "/api/public", READ, public, "name") \
     X(GET, "/api/versions", READ, versions, "name") \
+    X(DELETE, "/api/versions", WRITE, erase_version, "name version") \
     X(POST, "/api/undo", WRITE, undo, "name version? if_absent?") \
     X(POST, "/api/copy", WRITE, copy, "from to if_absent?") \
     X(POST, "/api/move", WRITE, move, "from to if_absent?") \
@@ -71,6 +72,7 @@ enum web_need {
     X(GET, "/api/pools", READ, pools, "") \
     X(GET, "/api/jobs", READ, jobs, "pool?") \
     X(GET, "/api/job", READ, job, "name pool?") \
+    X(GET, "/api/job/items", READ, job_items, "name pool? first?") \
     X(GET, "/api/job/log", READ, job_log, "name task? pool? after?") \
     X(POST, "/api/job/stop", WRITE, stop_job, "name pool?") \
     X(POST, "/api/job/restart", WRITE, restart_job, "name pool?") \

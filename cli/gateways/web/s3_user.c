@@ -214,7 +214,6 @@ bool web_s3_may_inherit(const struct web_request *r, const char *bucket) {
 struct shoal_op *web_s3_list(struct web_request *r, const char *prefix, struct shoal_list_options *options) {
     if (r->s3 && options->old_versions) {
         options->old_versions = options->as_object = r->s3->has_versioning;
-        options->end_times = false;
     }
     return shoal_list(r->shoal, prefix, options);
 }
@@ -259,6 +258,38 @@ bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket) {
         bucket->old_bytes = 0;
     }
     return has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_ANY);
+}
+
+static void put_writable_prefix(struct web_request *r, const struct shoal_bucket *bucket, const char *prefix) {
+    const bool writes = has_rights(&r->s3->key, bucket->name, is_owner(r->s3, bucket), prefix, S3_RIGHT_WRITE);
+    JSON_PUT_OBJECT(&r->json, NULL, json_text("prefix", http_arena_printf(&r->arena, "%s/%s", bucket->name, prefix)),
+                    json_bool("write", writes));
+}
+
+void web_s3_put_writable(struct web_request *r, const struct shoal_bucket *bucket) {
+    if (!r->s3) {
+        return;
+    }
+    json_open_array(&r->json, "writable");
+    put_writable_prefix(r, bucket, "");
+    for (size_t i = 0; i < r->s3->key.rule_count; i++) {
+        const struct s3_key_rule *rule = &r->s3->key.rules[i];
+        const bool applies = strcmp(rule->bucket, bucket->name) == 0 || strcmp(rule->bucket, S3_ALL_BUCKETS) == 0;
+        if (applies && rule->prefix[0] != '\0') {
+            put_writable_prefix(r, bucket, rule->prefix);
+        }
+    }
+    json_close(&r->json);
+}
+
+bool web_s3_creates_buckets(const struct web_request *r) {
+    const struct s3_key *key = &r->s3->key;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        if (key->rules[i].allowed & S3_RIGHT_OWNER) {
+            return true;
+        }
+    }
+    return key->creates_buckets;
 }
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
@@ -435,8 +466,8 @@ static void versions_arrived(struct web_request *r) {
 
 static void check_undo(struct web_request *r) {
     const char *name = web_file_name(r, "name");
-    const struct shoal_version version = web_version(r), none = {0};
-    if (memcmp(&version, &none, sizeof(none)) != 0) {
+    const struct shoal_version version = web_version(r);
+    if (web_version_is_set(&version)) {
         check_object(r);
     } else if (!r->over) {
         web_follow(r, web_s3_list(r, name, SHOAL_OPTIONS(shoal_list_options, .old_versions = true)), versions_arrived);

@@ -28,6 +28,12 @@ bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry
 /* Whether the list of buckets may show this one. It clears the counts unless the user may read all of the bucket. */
 bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket);
 
+/* Prints the member `writable` for an S3 key: the prefixes in a visible bucket at which its right to write may change.
+ */
+void web_s3_put_writable(struct web_request *r, const struct shoal_bucket *bucket);
+/* Whether the S3 key may create some bucket. */
+bool web_s3_creates_buckets(const struct web_request *r);
+
 /* The owner of a bucket that the user creates, or NULL. */
 const char *web_s3_owner(const struct web_request *r);
 /* Whether the user may create this bucket even if its name has a history. */

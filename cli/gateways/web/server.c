@@ -137,6 +137,7 @@ int web_server_run(struct shoal *shoal, const struct web_options *options) {
                                        .hosts = options->hosts,
                                        .host_count = options->host_count,
                                        .base_path = options->base_path,
+                                       .s3_url = options->s3_url,
                                        .open_metrics = options->open_metrics,
                                        .sse_for_clients = options->sse_for_clients,
                                        .assets_dir = options->assets_dir}};

@@ -10,6 +10,7 @@ struct web_options {
     const char *const *hosts;
     size_t host_count;
     const char *base_path; /* "", or a path without a slash at its end */
+    const char *s3_url;    /* of a gateway, without a slash at its end; or NULL */
     bool open_metrics, sse_for_clients;
     const char *assets_dir; /* or NULL */
 };

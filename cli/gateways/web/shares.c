@@ -252,7 +252,7 @@ static void creator_identified(struct web_request *r) {
     if (may_share(r, s->name)) {
         web_load_bucket_of(r, s->name, send_unless_blocked);
     } else {
-        refuse_link(r, "is invalid");
+        refuse_link(r, "is invalid, because its creator may not share the file");
     }
 }
 

@@ -153,7 +153,7 @@ static void start_upload(struct web_request *r) {
 void web_route_upload(struct web_request *r) {
     struct web_upload *u = web_new_state(r, sizeof(*u));
     u->if_absent = web_flag(r, "if_absent");
-    u->name = web_file_name(r, "name");
+    u->name = web_new_file_name(r, "name");
     if (web_header(r, "Content-Range")) { /* RFC 9110 §14.5 */
         web_fail(r, SHOAL_ERR_INVALID, "an upload replaces the whole file, and cannot have a Content-Range");
     }
