@@ -1,5 +1,5 @@
 /** The page of a browser without a session. */
-import { api } from './lib/api.js';
+import { logIn } from './lib/api.js';
 import { h, render } from './lib/dom.js';
 import { errorText, sentence } from './lib/format.js';
 import { textField } from './ui/fields.js';
@@ -17,7 +17,7 @@ function loginForm(title, fields, onLogin) {
         event.preventDefault();
         const values = [...new FormData(form)].map(([name, value]) => [name, String(value).trim()]);
         render(failure);
-        api.post('login', Object.fromEntries(values)).then(onLogin)
+        logIn(Object.fromEntries(values)).then(onLogin)
             .catch(error => render(failure, sentence(errorText(error))));
     };
     return form;

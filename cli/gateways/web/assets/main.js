@@ -1,18 +1,22 @@
 /** The entry point: loads the session, draws the navigation, and mounts the page that the address names. */
-import { rememberRemoval } from './files/last_removal.js';
-import { api, hasCode, onLogout, startSession } from './lib/api.js';
+import { forgetRemoval, keepRemovalOf } from './files/last_removal.js';
+import { endReadsWith, hasCode, logOut, loginEnded } from './lib/api.js';
 import { byId, h, render } from './lib/dom.js';
-import { errorText } from './lib/format.js';
-import { markFresh, markStale } from './lib/freshness.js';
+import { errorText, sentence } from './lib/format.js';
+import { checkOutage, markFresh, markStale } from './lib/freshness.js';
 import { followHealth, setTitle } from './lib/health.js';
-import { isAdmin, mayChangeAnything, seesSwarm } from './lib/rights.js';
+import { repeat } from './lib/poll.js';
+import { isAdmin, mayChangeAnything, seesJobs, seesSwarm } from './lib/rights.js';
 import { currentRoute, link } from './lib/route.js';
+import { endLoginInAllTabs, followSession } from './lib/session.js';
 import { loginPage } from './login.js';
 import { closeDialogs } from './ui/dialog.js';
-import { reportErrors } from './ui/toast.js';
+import { toast } from './ui/toast.js';
 import { button, empty, pageHeader } from './ui/widgets.js';
 
 /** @import { Page, Session } from './lib/types.js' */
+
+const OUTAGE_INTERVAL_MS = 1000;
 
 const anyone = () => true;
 /** @param {Session} session */
@@ -25,18 +29,19 @@ const PAGES = [
     { name: 'files', title: 'Files', allowed: anyone, load: () => import('./files/page.js') },
     { name: 'sync', title: 'Sync', allowed: isClient, load: () => import('./sync/page.js') },
     { name: 'coordination', title: 'Coordination', allowed: isClient, load: () => import('./coordination/page.js') },
-    { name: 'jobs', title: 'Jobs', allowed: isClient, load: () => import('./jobs/page.js') },
+    { name: 'jobs', title: 'Jobs', allowed: seesJobs, load: () => import('./jobs/page.js') },
     { name: 'access', title: 'Access', allowed: isAdmin, load: () => import('./access/page.js') },
 ];
 
 const root = byId('page');
 let mounted = new AbortController();
-/** @type {AbortController | undefined} */
-let loggedIn;
+/** @type {AbortController | undefined} Fires when the shown rights no longer hold. */
+let shownRights;
 
 function unmount() {
     mounted.abort();
     mounted = new AbortController();
+    endReadsWith(mounted.signal);
     closeDialogs();
     markFresh();
     root.replaceChildren();
@@ -66,48 +71,68 @@ async function showPage(session) {
     }
 }
 
-/** The next user of this browser must not see the names of the previous one's files, so a login loads the page anew. */
+/** A document serves one login, so the next one loads it anew. */
 function showLogin() {
+    render(root, loginPage(async () => location.reload()));
+    root.focus();
+}
+
+/** The next user of this browser must not see the names of the previous one's files. A link that was opened stays. */
+function clearScreen() {
     window.onhashchange = null;
-    onLogout(() => {});
-    loggedIn?.abort();
-    rememberRemoval([]);
+    if (shownRights) {
+        shownRights.abort();
+        history.replaceState(null, '', location.pathname);
+    }
+    forgetRemoval();
     unmount();
     setTitle('Log in');
-    render(byId('navigation'));
-    render(byId('account'));
-    render(root, loginPage(async () => location.reload()));
+    ['navigation', 'account', 'toasts'].forEach(id => render(byId(id)));
+    showLogin();
+}
+
+async function leave() {
+    endLoginInAllTabs();
+    render(root, empty('Logging out…'));
+    try {
+        await logOut();
+    } catch (error) {
+        if (hasCode(error, 'UNREACHABLE', 'DENIED')) {
+            toast('This browser is still logged in, because the dashboard has not taken the logout. '
+                + 'Reload the page, and log out again.', { failed: true });
+        } else if (!hasCode(error, 'AUTH')) {
+            toast(sentence(errorText(error)), { failed: true });
+        }
+    }
+    showLogin();
 }
 
 /** @param {Session} session */
 function showAccount(session) {
-    const logOut = () => api.delete('session').then(showLogin, error => {
-        if (!hasCode(error, 'UNREACHABLE')) {
-            showLogin();
-        }
-        throw error;
-    });
     const access = session.access !== 'read' ? session.access : mayChangeAnything(session) ? 'limited' : 'read-only';
     render(byId('account'),
         h('span', { class: 'muted clip', title: session.prefixes.join(', ') },
             `${session.name} · ${session.s3_key ? 'S3 key' : access}`),
-        button('Log out', reportErrors(logOut), 'quiet'));
+        button('Log out', leave, 'quiet'));
 }
 
-try {
-    const session = await startSession();
-    loggedIn = new AbortController();
-    onLogout(showLogin);
+/** @param {Session} session */
+function showSession(session) {
+    shownRights?.abort();
+    shownRights = new AbortController();
+    keepRemovalOf(session);
     showAccount(session);
     if (seesSwarm(session)) {
-        followHealth(loggedIn.signal);
+        followHealth(shownRights.signal);
     }
     window.onhashchange = () => {
         window.scrollTo(0, 0);
         root.focus({ preventScroll: true });
         showPage(session);
     };
-    await showPage(session);
-} catch (error) {
-    hasCode(error, 'AUTH') ? showLogin() : markStale(`${errorText(error)}; reload the page`, null);
+    showPage(session);
 }
+
+loginEnded.addEventListener('abort', clearScreen);
+repeat(new AbortController().signal, OUTAGE_INTERVAL_MS, checkOutage);
+followSession(showSession);

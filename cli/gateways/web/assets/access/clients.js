@@ -1,16 +1,19 @@
 /** Remote clients: their list, their tickets, their rights and their revocation. */
 import { api } from '../lib/api.js';
+import { requireBucket } from '../lib/buckets.js';
 import { h } from '../lib/dom.js';
 import { dateTime, visible } from '../lib/format.js';
+import { isPoolOrRecipe } from '../lib/rights.js';
 import { dialogFooter, openDialog } from '../ui/dialog.js';
-import { choiceField, linesField, textField } from '../ui/fields.js';
-import { openForm } from '../ui/form.js';
+import { checkField, choiceField, linesField, textField } from '../ui/fields.js';
+import { openEditor, openForm } from '../ui/form.js';
 import { showSecrets } from '../ui/secret.js';
 import { table } from '../ui/table.js';
 import { button, muted } from '../ui/widgets.js';
 
 /** @import { Client, Invitation, JobReview } from '../lib/types.js' */
 
+const NEW_BUCKETS = 'Allow prefixes whose bucket does not exist yet';
 const ACCESS = { read: 'Read', write: 'Read and write', admin: 'Admin', monitor: 'Status and metrics only' };
 
 /** @param {Client} [client] */
@@ -21,14 +24,25 @@ function rightsFields(client) {
             { value: client?.prefixes.join('\n'), hint: 'One on each line, such as app/. Leave empty for all names.' }),
         linesField('write_prefixes', 'Also write to',
             { value: client?.write_prefixes.join('\n'), hint: 'With read access: prefixes that it may change too.' }),
+        checkField('new_buckets', NEW_BUCKETS),
     ];
 }
 
-/** @param {import('../ui/form.js').Values} values */
-function rightsOf({ access, prefixes, write_prefixes: writePrefixes }) {
+/**
+ * The server refuses a prefix without a slash.
+ * @param {import('../ui/form.js').Values} values
+ * @param {string[]} earlier These prefixes need no check.
+ */
+async function readRights(values, earlier) {
     /** @param {string} text */
     const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
-    return { access, prefixes: lines(prefixes), write_prefixes: lines(writePrefixes) };
+    const [prefixes, writePrefixes] = [lines(values.prefixes), lines(values.write_prefixes)];
+    const unchecked = [...prefixes, ...writePrefixes]
+        .filter(prefix => prefix.includes('/') && !isPoolOrRecipe(prefix) && !earlier.includes(prefix));
+    for (const prefix of values.new_buckets ? [] : unchecked) {
+        await requireBucket(prefix, `correct the prefix, or choose “${NEW_BUCKETS}”`);
+    }
+    return { access: values.access, prefixes, write_prefixes: writePrefixes };
 }
 
 /**
@@ -51,21 +65,32 @@ function showJobs({ jobs, jobs_complete: isComplete }, close, onChange) {
         dialogFooter('Close'));
 }
 
+/** @param {string} name */
+async function readClient(name) {
+    const client = (await api.get('clients')).clients.find(each => each.name === name);
+    if (!client) {
+        throw new Error('this client has been revoked');
+    }
+    return client;
+}
+
 /**
- * @param {Client} client
+ * @param {string} name
  * @param {() => void} onChange
  */
-function editRights(client, onChange) {
-    openForm({
-        title: `Rights of ${visible(client.name)}`,
+function editRights(name, onChange) {
+    /** @param {Client} client */
+    const shownPart = client => [client.created, client.access, client.prefixes, client.write_prefixes];
+    openEditor(`Rights of ${visible(name)}`, () => readClient(name), shownPart, client => ({
         body: [
-            rightsFields(client),
+            ...rightsFields(client),
             h('p', {}, 'The client keeps its key. Its own ticket and the tickets that it has created are revoked.'),
         ],
-        confirm: 'Save',
-        submit: async (values, close) =>
-            showJobs(await api.patch('clients', { name: client.name, ...rightsOf(values) }), close, onChange),
-    });
+        submit: async (values, close) => {
+            const rights = await readRights(values, [...client.prefixes, ...client.write_prefixes]);
+            showJobs(await api.patch('clients', { name, ...rights }), close, onChange);
+        },
+    }));
 }
 
 /** @param {Client} client */
@@ -90,7 +115,7 @@ export function createClient(onChange) {
             /** @type {Invitation} */
             const { ticket, command, expires } = await api.post('clients', {
                 name: values.name,
-                ...rightsOf(values),
+                ...await readRights(values, []),
                 valid_for: values.valid_for || undefined,
             });
             close();
@@ -109,8 +134,8 @@ export function createClient(onChange) {
 function confirmRevoke({ name }, onChange) {
     openForm({
         title: `Revoke ${visible(name)}`,
-        body: h('p', {}, 'Every node disconnects this client. The tickets that it has created are revoked too, '
-        + 'and its jobs stop if they use files, grants or a service name.'),
+        body: h('p', {}, 'Every node disconnects this client, and its logins and share links end. The tickets that it '
+        + 'has created are revoked too, and its jobs stop if they use files, grants or a service name.'),
         confirm: 'Revoke',
         danger: true,
         submit: async (_, close) => showJobs(await api.delete('clients', { name }), close, onChange),
@@ -133,7 +158,7 @@ export function clientTable(clients, onChange) {
             title: 'Actions',
             kind: 'actions',
             cell: client => [
-                button('Edit', () => editRights(client, onChange), 'quiet', client.name),
+                button('Edit', () => editRights(client.name, onChange), 'quiet', client.name),
                 button('Revoke', () => confirmRevoke(client, onChange), 'quiet danger', client.name),
             ],
         },

@@ -6,7 +6,7 @@ import { Pager, pageOf } from '../ui/pager.js';
 import { openTickets } from '../ui/tickets.js';
 import { button, card, pageHeader, placeholder } from '../ui/widgets.js';
 import { clientTable, createClient } from './clients.js';
-import { createS3Key, s3KeyTable } from './s3_keys.js';
+import { createS3Key, readS3Keys, s3KeyTable } from './s3_keys.js';
 
 const INTERVAL_MS = 5000;
 
@@ -24,8 +24,8 @@ export function mount(root, { signal }) {
         card('S3 keys', keyList, button('New S3 key', () => createS3Key(refresh))));
 
     const refresh = poll(signal, INTERVAL_MS, async () => {
-        const [{ clients }, { tickets }, { keys }] = await Promise.all(
-            [api.get('clients'), api.get('tickets'), api.get('s3-keys')]);
+        const [{ clients }, { tickets }, keys] = await Promise.all(
+            [api.get('clients'), api.get('tickets'), readS3Keys()]);
         render(clientList, pageOf(clientPager, clients, rows => clientTable(rows, refresh)));
         render(ticketList, openTickets(tickets.filter(ticket => ticket.client), refresh));
         render(keyList, pageOf(keyPager, keys, rows => s3KeyTable(rows, refresh)));

@@ -10,13 +10,14 @@ import { searchField } from '../ui/fields.js';
 import { PAGE_ROWS, Pager, pageOf } from '../ui/pager.js';
 import { table, truncationNote } from '../ui/table.js';
 import { reportErrors, toast } from '../ui/toast.js';
-import { badge, breadcrumbs, button, muted, placeholder } from '../ui/widgets.js';
+import { badge, breadcrumbs, button, lines, muted, placeholder } from '../ui/widgets.js';
 import { confirmRemoveKey, editKey, isEditable } from './key_forms.js';
 
 /** @import { Key, Page } from '../lib/types.js' */
 
 const INTERVAL_MS = 3000;
 const SHOWN_CHARACTERS_MAX = 120;
+const SHOWN_LINES_MAX = 4;
 
 /** @type {Page['mount']} */
 export function mountSpaces(root, { signal }) {
@@ -49,18 +50,21 @@ export function mountSpaces(root, { signal }) {
 /** @param {Key} key */
 function valueCell({ key, value, hex }) {
     const text = value ?? hex ?? '';
+    const start = text.slice(0, SHOWN_CHARACTERS_MAX).split('\n', SHOWN_LINES_MAX).join('\n').trimEnd();
     const showAll = () => openDialog(visible(key),
         h('pre', { class: 'log', tabindex: 0, role: 'group', 'aria-label': 'Value' }, text), dialogFooter('Close'));
     return [
         value === undefined && muted('hex '),
-        h('code', {}, visible(text.slice(0, SHOWN_CHARACTERS_MAX))),
-        text.length > SHOWN_CHARACTERS_MAX && ['… ', button('Show all', showAll, 'link', key)],
+        h('code', {}, lines(start)),
+        start !== text.trimEnd() && ['… ', button('Show all', showAll, 'link', key)],
     ];
 }
 
 /** @type {Page['mount']} */
 export function mountKeys(root, { session, params, signal }) {
     const space = params.get('space') ?? '';
+    const view = params.get('view');
+    const parent = view === 'queues' ? 'Queues' : 'Spaces';
     const writable = mayChangeSpace(session, space);
     const list = placeholder();
     /** @type {Pager<string>} */
@@ -68,7 +72,7 @@ export function mountKeys(root, { session, params, signal }) {
     const search = searchField('Key starts with', () => pager.rewind());
     root.append(
         h('header', {},
-            h('h2', {}, breadcrumbs([['Spaces', link('coordination')], [space, '']])),
+            h('h2', {}, breadcrumbs([[parent, link('coordination', { view })], [space, '']])),
             h('div', { class: 'controls' },
                 search, writable && button('New key', () => editKey(space, null, refresh)))),
         list);

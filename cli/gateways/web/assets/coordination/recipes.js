@@ -1,11 +1,11 @@
 /** Locks, queues and services. */
 import { api } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
-import { number, visible } from '../lib/format.js';
+import { number, visible, withoutEscapes } from '../lib/format.js';
 import { poll } from '../lib/poll.js';
 import { link } from '../lib/route.js';
 import { table, truncationNote } from '../ui/table.js';
-import { badge, muted, placeholder } from '../ui/widgets.js';
+import { badge, lines, muted, placeholder } from '../ui/widgets.js';
 
 /** @import { Child } from '../lib/dom.js' */
 /** @import { LockEntry, Page } from '../lib/types.js' */
@@ -45,6 +45,11 @@ export const mountLocks = polledView(async () => {
     ]), truncationNote(more || locks.some(lock => lock.more))];
 });
 
+/** @param {{name: string}} queue */
+function queueCell({ name }) {
+    return h('a', { href: link('coordination', { view: 'queues', space: `queue/${name}` }) }, visible(name));
+}
+
 /** @param {{name: string, failed: number}} queue */
 function failedCell({ name, failed }) {
     const href = link('coordination', { view: 'queues', failed: name });
@@ -55,7 +60,7 @@ export const mountQueues = polledView(async () => {
     const { queues, more } = await api.get('queues');
     const whenEmpty = ['There are no queues. ', h('code', {}, 'shoal queue push'), ' creates one.'];
     return [table(queues, queue => queue.name, whenEmpty, [
-        { title: 'Queue', cell: queue => visible(queue.name) },
+        { title: 'Queue', cell: queueCell },
         { title: 'Waiting', kind: 'number', cell: queue => number(queue.waiting) },
         { title: 'Taken', kind: 'number', cell: queue => number(queue.taken) },
         { title: 'Failed', kind: 'number', cell: failedCell },
@@ -71,6 +76,6 @@ export const mountServices = polledView(async () => {
         { title: 'Address', kind: 'long', cell: row => visible(row.address) },
         { title: 'State', cell: ({ state }) => badge(state, state === 'passing' ? 'good' : 'bad') },
         { title: 'Weight', kind: 'number', cell: row => number(row.weight) },
-        { title: 'Last check', kind: 'long', cell: row => row.reason ? visible(row.reason) : '–' },
+        { title: 'Last check', kind: 'long', cell: row => row.reason ? lines(withoutEscapes(row.reason)) : '–' },
     ]), truncationNote(more || services.some(service => service.more))];
 });

@@ -1,11 +1,12 @@
 /** The dialogs that create a bucket and change its settings. */
 import { api } from '../lib/api.js';
+import { requireBucket } from '../lib/buckets.js';
 import { h } from '../lib/dom.js';
 import { duration, sentence, visible } from '../lib/format.js';
 import { link } from '../lib/route.js';
 import { dialogFooter, openDialog } from '../ui/dialog.js';
 import { amountField, choiceField, textField } from '../ui/fields.js';
-import { openForm } from '../ui/form.js';
+import { openEditor, openForm, openWhenRead } from '../ui/form.js';
 import { toast } from '../ui/toast.js';
 import { facts } from '../ui/widgets.js';
 
@@ -184,19 +185,18 @@ async function save(change) {
 }
 
 /**
- * @param {Bucket} bucket
+ * @param {string} name
  * @param {() => void} onChange
  */
-export function editSettings(bucket, onChange) {
-    const { name } = bucket;
-    const before = valuesOf(bucket);
-    openForm({
-        title: `Settings of ${name}`,
+export function editSettings(name, onChange) {
+    /** @param {Bucket} bucket */
+    const shownPart = bucket => [settingsOf(valuesOf(bucket)), bucket.rules];
+    openEditor(`Settings of ${name}`, () => requireBucket(name), shownPart, bucket => ({
         body: h('div', { class: 'settings' }, ruleList(bucket), allFields(bucket)),
-        confirm: 'Save',
         submit: async (values, close) => {
-            const settings = changedSettings(before, values);
+            const settings = changedSettings(valuesOf(bucket), values);
             if (Object.keys(settings).length === 0) {
+                onChange();
                 return;
             }
             const { deletion } = await api.patch('buckets', { name, settings, dry_run: true });
@@ -215,14 +215,16 @@ export function editSettings(bucket, onChange) {
                 submit,
             });
         },
-    });
+    }));
 }
 
-/** @param {Bucket} bucket */
-export function showSettings(bucket) {
-    openDialog(`Settings of ${bucket.name}`,
-        h('fieldset', { class: 'settings', disabled: true }, allFields(bucket)), dialogFooter('Close'))
-        .scrollTo(0, 0); // The focus is on the last button.
+/** @param {string} name */
+export function showSettings(name) {
+    const title = `Settings of ${name}`;
+    openWhenRead(title, () => requireBucket(name), bucket => {
+        const fields = h('fieldset', { class: 'settings', disabled: true }, allFields(bucket));
+        openDialog(title, fields, dialogFooter('Close')).scrollTo(0, 0); // The focus is on the last button.
+    });
 }
 
 /** @param {boolean} withSettings Only an admin can give them. */

@@ -1,16 +1,20 @@
 /** The dialog for one file: its preview, metadata, versions and share links. */
 import { api, hasCode } from '../lib/api.js';
+import { requireBucket } from '../lib/buckets.js';
 import { h, render } from '../lib/dom.js';
 import { dateTime, errorText, sentence, size, visible } from '../lib/format.js';
-import { mayChange } from '../lib/rights.js';
+import { mayChange, withBucket } from '../lib/rights.js';
 import { dialogFooter, openDialog } from '../ui/dialog.js';
 import { table, truncationNote } from '../ui/table.js';
-import { badge, button, facts, placeholder } from '../ui/widgets.js';
+import { badge, button, facts, lines, placeholder } from '../ui/widgets.js';
 import { baseName, downloadLink } from './entry.js';
+import { confirmVersionErasure } from './erasure.js';
 import { preview } from './preview.js';
+import { publicUrl } from './public_url.js';
+import { timeLeft } from './retention.js';
 import { share } from './shares.js';
 
-/** @import { FileDetails, Reads, Session, Version } from '../lib/types.js' */
+/** @import { Bucket, FileDetails, Reads, Session, Version } from '../lib/types.js' */
 
 const EXPOSURES = {
     no: () => 'Private',
@@ -20,10 +24,11 @@ const EXPOSURES = {
 };
 
 /**
+ * @param {Session} session
  * @param {FileDetails} file
  * @param {Reads['public'] | null} access
  */
-function properties(file, access) {
+function properties(session, file, access) {
     const meta = Object.entries(file.meta);
     return [
         facts([
@@ -32,21 +37,22 @@ function properties(file, access) {
             ['Stored', file.changed && dateTime(file.modified)],
             ['Locked until', file.retain_until && dateTime(file.retain_until)],
             ['S3 access', EXPOSURES[access?.public ?? 'unknown']()],
+            ['Public URL', access?.public === 'yes' && publicUrl(session, withBucket(file.name))],
             ['Share links', access?.sharing === false && 'Off, because the bucket blocks public access'],
             ['Nodes', file.replicas.join(', ')],
             ['Digest', h('code', {}, file.digest)],
         ]),
         meta.length > 0 && h('h3', {}, 'Metadata'),
-        meta.length > 0 && facts(meta.map(([key, value]) => [visible(key), visible(value)])),
+        meta.length > 0 && facts(meta.map(([key, value]) => [visible(key), lines(value)])),
     ];
 }
 
 /**
- * @param {string} name
+ * @param {Bucket} bucket
  * @param {Version[]} versions
- * @param {((version: Version) => void) | null} restore
+ * @param {Record<'restore' | 'erase', ((version: Version) => void) | false>} actions
  */
-function versionTable(name, versions, restore) {
+function versionTable(bucket, versions, { restore, erase }) {
     return table(versions, version => version.version, 'The file has no versions.', [
         {
             title: 'Stored',
@@ -55,12 +61,14 @@ function versionTable(name, versions, restore) {
                 [dateTime(modified), ' ', !kept && !marker && badge('current', 'good')],
         },
         { title: 'Size', kind: 'number', cell: version => version.marker ? 'delete marker' : size(version.size) },
+        { title: 'Time left', cell: version => version.kept && !version.marker && timeLeft(version, bucket) },
         {
             title: 'Actions',
             kind: 'actions',
             cell: version => !version.marker && [
                 version.kept && restore && button('Restore', () => restore(version), 'quiet'),
-                downloadLink(name, version.version),
+                downloadLink(version.name, version.version),
+                version.kept && erase && button('Delete permanently', () => erase(version), 'quiet danger'),
             ],
         },
     ]);
@@ -72,7 +80,6 @@ function versionTable(name, versions, restore) {
  * @param {() => void} onChange
  */
 export function openFile(session, name, onChange) {
-    const writable = mayChange(session, name);
     const picture = h('div');
     const content = placeholder();
     const failure = h('p', { class: 'failure', role: 'alert' });
@@ -80,20 +87,26 @@ export function openFile(session, name, onChange) {
     const dialog = openDialog(visible(baseName(name)), picture, content, failure, dialogFooter('Close', actions));
     /** @param {unknown} error */
     const showFailure = error => render(failure, sentence(errorText(error)));
+    const reload = () => load().catch(showFailure).finally(onChange);
     /** @param {Version} version */
-    const restore = ({ version }) => api.post('undo', { name, version }).then(onChange).then(load).catch(showFailure);
+    const restore = ({ version }) => api.post('undo', { name, version }).then(reload, showFailure);
+    /** @param {Version} version */
+    const erase = version => confirmVersionErasure(version, reload);
 
     async function load() {
-        const [file, { versions, more }, access] = await Promise.all([
+        const [file, { versions, more }, access, bucket] = await Promise.all([
             api.get('file', { name }).catch(error => hasCode(error, 'NOT_FOUND') ? null : Promise.reject(error)),
             api.get('versions', { name }),
             api.get('public', { name }).catch(() => null),
+            requireBucket(name),
         ]);
+        const writable = mayChange(session, name, bucket);
+        const mayErase = writable && !session.s3_key;
         render(failure);
         render(content,
-            file ? properties(file, access) : h('p', {}, 'This file has been removed.'),
+            file ? properties(session, file, access) : h('p', {}, 'This file has been removed.'),
             h('h3', {}, 'Versions'),
-            versionTable(name, versions, writable ? restore : null),
+            versionTable(bucket, versions, { restore: writable && restore, erase: mayErase && erase }),
             truncationNote(more));
         render(actions, file && writable && access?.sharing !== false && button('Share', () => {
             dialog.close();

@@ -30,17 +30,24 @@ export function baseName(name) {
     return name.slice(name.lastIndexOf('/', name.length - 2) + 1);
 }
 
+/** @param {string} path Throws if a part of it could not be the name of a local file. */
+export function checkPath(path) {
+    if (path.replace(/\/$/, '').split('/').some(part => ['', '.', '..'].includes(part))) {
+        throw new Error('a name cannot be empty, “.” or “..”, because no download could create it');
+    }
+}
+
 /** @param {{name: string}[]} entries Returns the name of the only one, or their number. */
 export function describe(entries) {
     return entries.length === 1 ? visible(baseName(entries[0].name)) : count(entries.length, 'item');
 }
 
 /**
- * Returns the attributes of a link to a zip file. A browser hides the reason why a download fails, so a click
- * checks first.
+ * Returns the attributes of a download's link. A browser hides the reason why a download fails, so a click checks
+ * first.
  * @param {string} href
  */
-export function zipAttributes(href) {
+export function downloadAttributes(href) {
     const start = reportErrors(() => checkDownload(href).then(() => h('a', { href, download: true }).click()));
     /** @param {Event} event */
     const onclick = event => {
@@ -56,9 +63,7 @@ export function zipAttributes(href) {
  * @param {string} [version]
  */
 export function downloadLink(name, version) {
-    const target = isFolder(name)
-        ? zipAttributes(apiUrl('zip', { prefix: name }))
-        : { href: apiUrl('content', { name, version }), download: true };
+    const href = isFolder(name) ? apiUrl('zip', { prefix: name }) : apiUrl('content', { name, version });
     const label = `Download ${visible(baseName(name))}`;
-    return h('a', { class: 'button quiet', ...target, 'aria-label': label }, 'Download');
+    return h('a', { class: 'button quiet', ...downloadAttributes(href), 'aria-label': label }, 'Download');
 }

@@ -9,21 +9,26 @@ import { table } from '../ui/table.js';
 import { reportErrors } from '../ui/toast.js';
 import { button, muted, placeholder } from '../ui/widgets.js';
 import { openFile } from './details.js';
-import { downloadLink, entryLabel, isFolder, zipAttributes } from './entry.js';
+import { downloadAttributes, downloadLink, entryLabel, isFolder } from './entry.js';
+import { confirmErasure } from './erasure.js';
 import { confirmRemoval, restoreFiles } from './removal.js';
+import { timeLeft } from './retention.js';
 import { askDestination, askNewName } from './transfer.js';
 
 /** @import { Child } from '../lib/dom.js' */
 /** @import { Bucket, Session, StoredFile } from '../lib/types.js' */
+/** @typedef {'current' | 'removed' | 'replaced'} Listed */
 
 /** The dashboard and common proxies refuse a much longer address. */
 const ADDRESS_MAX = 8000;
 
+const TIME_TITLES = { current: 'Modified', removed: 'Removed', replaced: 'Replaced' };
+
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
 /** @param {StoredFile} file */
-function timeOf({ removed, changed, modified }) {
-    return removed ?? changed ?? modified ?? '';
+function timeOf({ removed, ended, changed, modified }) {
+    return removed ?? ended ?? changed ?? modified ?? '';
 }
 
 /** @type {Record<string, ((a: StoredFile, b: StoredFile) => number) | undefined>} Folders have no size and no time. */
@@ -38,21 +43,21 @@ export class EntryList {
     #view;
     /** @type {StoredFile[]} */
     #entries = [];
-    /** @type {Bucket | undefined} */
-    #bucket;
+    /** `show` sets it before anything is drawn. */
+    #bucket = /** @type {Bucket} */ ({});
     /** @type {Child} */
     #whenEmpty;
     /** @type {Set<string>} */
     #selected = new Set();
 
-    /** @param {{session: Session, folder: string, removed: boolean, onChange: () => void}} view */
+    /** @param {{session: Session, folder: string, listed: Listed, onChange: () => void}} view */
     constructor(view) {
         this.#view = view;
     }
 
     /**
      * @param {StoredFile[]} entries
-     * @param {Bucket | undefined} bucket
+     * @param {Bucket} bucket
      * @param {Child} whenEmpty
      */
     show(entries, bucket, whenEmpty) {
@@ -65,7 +70,7 @@ export class EntryList {
 
     /** A column's name, after "-" for the descending order. */
     get #order() {
-        return currentRoute().params.get('sort') ?? (this.#view.removed ? '-time' : 'name');
+        return currentRoute().params.get('sort') ?? (this.#view.listed === 'current' ? 'name' : '-time');
     }
 
     #sort() {
@@ -109,23 +114,43 @@ export class EntryList {
         const isAll = chosen.length === this.#entries.length && !currentRoute().params.has('search');
         const href = apiUrl('zip', { prefix: folder, only: isAll && only.length > ADDRESS_MAX / 3 ? null : only });
         return href.length <= ADDRESS_MAX
-            ? h('a', { class: 'button', ...zipAttributes(href) }, 'Download zip')
+            ? h('a', { class: 'button', ...downloadAttributes(href) }, 'Download zip')
             : muted('Too many for one zip file');
+    }
+
+    /** @param {StoredFile[]} entries */
+    #mayChange(entries) {
+        return entries.every(({ name }) => mayChange(this.#view.session, name, this.#bucket));
+    }
+
+    /**
+     * @param {StoredFile[]} chosen Old versions.
+     * @param {string} [subject] The name in their row, if these are the buttons of a row.
+     */
+    #recoveryActions(chosen, subject) {
+        const { session, listed, onChange } = this.#view;
+        const removed = listed === 'removed';
+        const style = subject ? 'quiet' : '';
+        const erase = () => confirmErasure(chosen, removed, onChange);
+        return !this.#mayChange(chosen) ? [] : [
+            removed && button('Restore', reportErrors(() => restoreFiles(chosen, onChange)), style, subject),
+            !session.s3_key && button('Delete permanently', erase, `${style} danger`, subject),
+        ];
     }
 
     /** @param {StoredFile[]} chosen */
     #selectionActions(chosen) {
-        const { session, folder, removed, onChange } = this.#view;
-        const writable = chosen.every(({ name }) => mayChange(session, name));
-        if (removed) {
-            return writable && button('Restore', reportErrors(() => restoreFiles(chosen, onChange)));
+        const { session, folder, listed, onChange } = this.#view;
+        const writable = this.#mayChange(chosen);
+        if (listed !== 'current') {
+            return this.#recoveryActions(chosen);
         }
         return [
             this.#zipLink(chosen),
             writable && chosen.length === 1 && button('Rename', () => askNewName(folder, chosen[0], onChange)),
             writable && button('Move', () => askDestination('move', folder, chosen, onChange)),
             mayChangeAnything(session) && button('Copy', () => askDestination('copy', folder, chosen, onChange)),
-            writable && button('Remove', () => confirmRemoval(session, chosen, this.#bucket, onChange), 'danger'),
+            writable && button('Remove', () => confirmRemoval(session, chosen, onChange), 'danger'),
         ];
     }
 
@@ -135,31 +160,31 @@ export class EntryList {
         const summary = chosen.length > 0 ? `${number(chosen.length)} selected` : count(all.length, 'item');
         return h('div', { class: 'controls selection' }, all.length > 0 && [
             h('label', { class: 'check' }, this.#checkbox('Select all', all), summary),
-            ...chosen.length > 0 ? [this.#selectionActions(chosen)].flat() : [],
+            ...chosen.length > 0 ? this.#selectionActions(chosen) : [],
         ]);
     }
 
     /** @param {StoredFile} file */
     #nameCell(file) {
-        const { session, folder, removed, onChange } = this.#view;
+        const { session, folder, listed, onChange } = this.#view;
         const shown = file.name.slice(folder.length);
         const label = isFolder(shown) ? entryLabel('folder', shown.slice(0, -1) || '/') : entryLabel('file', shown);
         const open = () => openFile(session, file.name, onChange);
         return h('div', { class: 'check' }, this.#checkbox(`Select ${visible(shown)}`, [file]),
             !isFolder(shown) ? h('button', { type: 'button', class: 'link', onclick: open }, label)
-                : removed ? label : h('a', { href: link('files', { path: file.name }) }, label));
+                : listed !== 'current' ? label : h('a', { href: link('files', { path: file.name }) }, label));
     }
 
     /** @param {StoredFile} file */
     #rowActions(file) {
-        const { session, folder, removed, onChange } = this.#view;
+        const { session, folder, listed, onChange } = this.#view;
         const shown = file.name.slice(folder.length);
-        const writable = mayChange(session, file.name);
-        if (removed) {
-            return writable && button('Restore', reportErrors(() => restoreFiles([file], onChange)), 'quiet', shown);
+        if (listed !== 'current') {
+            const download = !isFolder(shown) && downloadLink(file.name, file.version);
+            return [download, ...this.#recoveryActions([file], shown)];
         }
-        const remove = () => confirmRemoval(session, [file], this.#bucket, onChange);
-        return [downloadLink(file.name), writable && button('Remove', remove, 'quiet danger', shown)];
+        const remove = () => confirmRemoval(session, [file], onChange);
+        return [downloadLink(file.name), this.#mayChange([file]) && button('Remove', remove, 'quiet danger', shown)];
     }
 
     #draw() {
@@ -180,11 +205,13 @@ export class EntryList {
                 cell: file => !isFolder(file.name) && size(file.size),
             },
             {
-                title: this.#view.removed ? 'Removed' : 'Modified',
+                title: TIME_TITLES[this.#view.listed],
                 kind: 'time',
                 sort: this.#sorting('time'),
                 cell: file => timeOf(file) && dateTime(timeOf(file)),
             },
+            this.#view.listed !== 'current'
+            && { title: 'Time left', kind: 'time', cell: file => timeLeft(file, this.#bucket) },
             { title: 'Actions', kind: 'actions', cell: file => this.#rowActions(file) },
         ]), `Page ${number(page)} of ${number(pages)}`, turn(page - 1), turn(page + 1)));
     }

@@ -1,5 +1,5 @@
-/** One folder: its entries, or its removed files. */
-import { api, hasCode } from '../lib/api.js';
+/** One folder: its entries, its removed files, or the old versions of its files. */
+import { bucketName, findBucket } from '../lib/buckets.js';
 import { h, render } from '../lib/dom.js';
 import { count, number, visible } from '../lib/format.js';
 import { ON_DEMAND, poll } from '../lib/poll.js';
@@ -8,42 +8,50 @@ import { link, updateRoute } from '../lib/route.js';
 import { searchField, textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
 import { reportErrors } from '../ui/toast.js';
-import { badge, breadcrumbs, button, empty, pageHeader, tabs } from '../ui/widgets.js';
+import { breadcrumbs, button, empty, pageHeader, tabs } from '../ui/widgets.js';
 import { listing } from './batch.js';
-import { isFolder } from './entry.js';
+import { bucketBadges } from './buckets.js';
+import { checkPath, isFolder } from './entry.js';
 import { EntryList } from './entry_list.js';
 import { lastRemoval } from './last_removal.js';
 import { acceptDrops, pickFiles } from './picker.js';
+import { publicUrl } from './public_url.js';
 import { restoreFiles } from './removal.js';
 import { onUploaded } from './uploads.js';
 
 /** @import { Context, StoredFile } from '../lib/types.js' */
+/** @import { Listed } from './entry_list.js' */
 
 /** The swarm lists names in byte order, so any other order needs all of them. A request returns up to 1,000. */
 const REQUESTS_MAX = 50;
 
+/** @type {{listed: Listed, title: string, query: Record<string, number>, whenEmpty: string}[]} */
+const VIEWS = [
+    { listed: 'current', title: 'Current', query: {}, whenEmpty: 'This folder is empty.' },
+    { listed: 'removed', title: 'Removed', query: { removed: 1 }, whenEmpty: 'No removed file can be restored here.' },
+    {
+        listed: 'replaced',
+        title: 'Old versions',
+        query: { replaced: 1 },
+        whenEmpty: 'No old version can be restored here.',
+    },
+];
+
 /**
- * @param {string} prefix
- * @param {boolean} removed
+ * @param {import('../lib/api.js').Query} query
  * @param {AbortSignal} signal
  */
-async function loadEntries(prefix, removed, signal) {
+async function loadEntries(query, signal) {
     /** @type {StoredFile[]} */
     const entries = [];
     let requests = 0;
-    for await (const { files, more } of listing({ prefix, removed })) {
+    for await (const { files, more } of listing(query)) {
         entries.push(...files);
         if (more && (++requests === REQUESTS_MAX || signal.aborted)) {
             return { entries, cut: true };
         }
     }
     return { entries, cut: false };
-}
-
-/** @param {string} name Returns undefined if there is no such bucket. */
-function findBucket(name) {
-    return api.get('buckets', { name }).then(({ buckets }) => buckets.at(0),
-        error => hasCode(error, 'INVALID') ? undefined : Promise.reject(error));
 }
 
 /** @param {string} folder */
@@ -60,7 +68,9 @@ function newFolder(folder) {
         body: textField('name', 'Name', { required: true, hint: 'The folder is kept once it holds a file.' }),
         confirm: 'Open',
         submit: async ({ name }) => {
-            location.hash = link('files', { path: folder + name.replace(/^\/+|\/+$/g, '') });
+            const path = name.replace(/^\/+|\/+$/g, '');
+            checkPath(path);
+            location.hash = link('files', { path: folder + path });
         },
     });
 }
@@ -82,11 +92,12 @@ function undoButton(folder, onChange) {
  * @param {string} folder It ends with a slash.
  */
 export function mountFolder(root, { session, params, signal }, folder) {
-    const removed = params.has('removed');
-    const [bucketName] = folder.split('/');
-    const uploads = !removed && mayUploadTo(session, folder);
-    const list = new EntryList({ session, folder, removed, onChange: () => refresh() });
+    const view = VIEWS.find(({ listed }) => params.has(listed)) ?? VIEWS[0];
+    const list = new EntryList({ session, folder, listed: view.listed, onChange: () => refresh() });
+    // An update reuses elements by their position, so a new mark must not shift the buttons beside it.
+    const marks = h('div', { class: 'controls' });
     const actions = h('div', { class: 'controls' });
+    const address = h('p', { class: 'footnote' });
     const note = h('p', { class: 'footnote' });
     const search = searchField('Name starts with', () => {
         if (!signal.aborted) {
@@ -95,38 +106,38 @@ export function mountFolder(root, { session, params, signal }, folder) {
         }
     });
     search.value = params.get('search') ?? '';
-    const views = tabs([
-        ['Current', link('files', { path: folder }), !removed],
-        ['Removed', link('files', { path: folder, removed: 1 }), removed],
-    ]);
+    const views = tabs(VIEWS.map(each => [each.title, link('files', { path: folder, ...each.query }), each === view]));
     const content = h('section', { class: 'card files' },
         h('header', {}, views, h('div', { class: 'controls' }, search, button('Refresh', () => refresh()))),
-        note, list.element);
-    root.append(pageHeader(trail(folder), actions), content);
+        address, note, list.element);
+    root.append(pageHeader(trail(folder), marks, actions), content);
 
+    let uploads = false;
     const refresh = poll(signal, ON_DEMAND, async () => {
         const typed = search.value;
-        const bucket = await findBucket(bucketName);
+        const bucket = await findBucket(folder);
         if (!bucket) {
-            render(content, empty(`There is no bucket named “${visible(bucketName)}”. `,
+            uploads = false;
+            [marks, actions, address].forEach(element => render(element));
+            render(list.element, empty(`There is no bucket named “${visible(bucketName(folder))}”. `,
                 h('a', { href: link('files') }, 'Show all buckets')));
             return;
         }
-        const { entries, cut } = await loadEntries(folder + typed, removed, signal);
-        render(actions, bucket.public && badge('public bucket', 'warn'), undoButton(folder, refresh), uploads && [
+        const { entries, cut } = await loadEntries({ prefix: folder + typed, ...view.query }, signal);
+        uploads = view.listed === 'current' && mayUploadTo(session, folder, bucket);
+        render(marks, bucketBadges(bucket), undoButton(folder, refresh));
+        render(actions, uploads && [
             button('New folder', () => newFolder(folder)),
             button('Upload folder', () => pickFiles(folder, true)),
             button('Upload files', () => pickFiles(folder, false), 'primary'),
         ]);
+        render(address, bucket.public && ['Public files are at ', ...publicUrl(session, folder)]);
         render(note, cut && `These are only the first ${number(entries.length)} names. Type the start of any other.`);
         // A folder that `put -r` has stored has an entry for its own metadata.
         list.show(entries.filter(file => file.name !== folder), bucket,
             typed !== '' ? `No name starts with “${visible(typed)}”.`
-                : removed ? 'No removed file can be restored here.'
-                    : `This folder is empty.${uploads ? ' Drop files or folders here to upload them.' : ''}`);
+                : `${view.whenEmpty}${uploads ? ' Drop files or folders here to upload them.' : ''}`);
     });
     onUploaded(refresh, signal);
-    if (uploads) {
-        acceptDrops(folder, signal);
-    }
+    acceptDrops(folder, () => uploads, signal);
 }

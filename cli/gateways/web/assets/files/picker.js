@@ -62,13 +62,14 @@ async function enqueueTree(folder, entry, cancelled) {
 /**
  * Makes the whole window a drop target.
  * @param {string} folder The destination.
+ * @param {() => boolean} isAllowed
  * @param {AbortSignal} signal
  */
-export function acceptDrops(folder, signal) {
+export function acceptDrops(folder, isAllowed, signal) {
     const overlay = h('div', { class: 'drop' }, h('p', {}, `Drop to upload to ${visible(folder)}`));
     signal.addEventListener('abort', () => overlay.remove());
     document.addEventListener('dragenter', event => {
-        if (event.dataTransfer?.types.includes('Files') && !overlay.isConnected) {
+        if (isAllowed() && event.dataTransfer?.types.includes('Files') && !overlay.isConnected) {
             document.body.append(overlay);
         }
     }, { signal });
@@ -77,6 +78,9 @@ export function acceptDrops(folder, signal) {
     document.addEventListener('drop', event => {
         event.preventDefault();
         overlay.remove();
+        if (!isAllowed()) {
+            return;
+        }
         for (const item of event.dataTransfer?.items ?? []) {
             const entry = item.webkitGetAsEntry();
             if (entry) {

@@ -1,12 +1,14 @@
 /** Removes files and folders, and restores exactly the versions that were removed. */
 import { api, hasCode } from '../lib/api.js';
+import { requireBucket } from '../lib/buckets.js';
 import { h } from '../lib/dom.js';
-import { count, duration } from '../lib/format.js';
-import { openForm } from '../ui/form.js';
+import { count } from '../lib/format.js';
+import { openForm, openWhenRead } from '../ui/form.js';
 import { toast } from '../ui/toast.js';
 import { Batch } from './batch.js';
 import { describe, isFolder } from './entry.js';
-import { lastRemoval, rememberRemoval } from './last_removal.js';
+import { forgetRemoval, rememberRemoval } from './last_removal.js';
+import { describeRetention, keepsVersions } from './retention.js';
 
 /** @import { Bucket, Session, StoredFile } from '../lib/types.js' */
 /** @import { Removed } from './last_removal.js' */
@@ -27,9 +29,10 @@ export async function restoreFiles(files, onChange) {
     const progress = h('span', {}, 'Restoring…');
     const notice = toast(progress, { stays: true });
     const batch = new Batch(progress);
-    const restored = new Set();
-    await batch.each(files, file => restore(file).then(() => restored.add(`${file.version} ${file.name}`)));
-    rememberRemoval(lastRemoval().filter(file => !restored.has(`${file.version} ${file.name}`)));
+    /** @type {Removed[]} */
+    const restored = [];
+    await batch.each(files, file => restore(file).then(() => restored.push(file)));
+    forgetRemoval(restored);
     notice.remove();
     onChange();
     batch.check();
@@ -37,32 +40,15 @@ export async function restoreFiles(files, onChange) {
 }
 
 /**
- * @param {Session} session
- * @param {Bucket | undefined} bucket
- */
-function retention(session, bucket) {
-    const { versions, keep, versioning } = bucket?.settings ?? {};
-    if (session.s3_key && versioning !== 'enabled') {
-        return 'Without versioning, an S3 key cannot undo this.';
-    }
-    if (bucket?.automatic && versioning !== 'enabled') {
-        return `The bucket keeps removed files for ${duration(bucket.keep_seconds * 1000)} at present.`;
-    }
-    if (versioning === 'enabled' || (versions !== '0' && keep === 'forever')) {
-        return 'The bucket keeps removed files, so you can restore them.';
-    }
-    return versions === '0' ? 'The bucket keeps no old versions, so this cannot be undone.'
-        : keep ? `The bucket keeps removed files for ${keep}.` : '';
-}
-
-/**
  * @param {number} done
- * @param {Removed[]} kept
+ * @param {Removed[]} kept Those that this login can restore.
+ * @param {boolean} adminRestores Whether the bucket keeps the others out of this login's reach.
  * @param {() => void} onChange
  */
-function reportRemoval(done, kept, onChange) {
+function reportRemoval(done, kept, adminRestores, onChange) {
     const lost = done - kept.filter(({ name }) => !isFolder(name)).length;
-    const note = lost === done ? ' Nothing was kept.' : ` ${count(lost, 'file')} cannot be restored.`;
+    const loss = lost === done ? ' Nothing was kept.' : ` ${count(lost, 'file')} cannot be restored.`;
+    const note = adminRestores ? ' An S3 key cannot undo this, but an admin can.' : loss;
     rememberRemoval(kept);
     toast(`Removed ${count(done, 'file')}.${lost > 0 ? note : ''}`,
         { undo: kept.length > 0 ? () => restoreFiles(kept, onChange) : undefined });
@@ -72,10 +58,10 @@ function reportRemoval(done, kept, onChange) {
  * A file is removed only if it is still the listed version.
  * @param {Session} session
  * @param {StoredFile[]} selected
- * @param {Bucket | undefined} bucket
+ * @param {Bucket} bucket
  * @param {() => void} onChange
  */
-export function confirmRemoval(session, selected, bucket, onChange) {
+function openRemoval(session, selected, bucket, onChange) {
     const progress = h('p', { class: 'muted' });
     const hasFolder = selected.some(({ name }) => isFolder(name));
     /** @type {Removed[]} A retry after a failure belongs to the same removal. */
@@ -94,7 +80,7 @@ export function confirmRemoval(session, selected, bucket, onChange) {
     openForm({
         title: `Remove ${describe(selected)}`,
         body: [
-            h('p', {}, hasFolder && 'A folder is removed with all its files. ', retention(session, bucket)),
+            h('p', {}, hasFolder && 'A folder is removed with all its files. ', describeRetention(session, bucket)),
             progress,
         ],
         confirm: 'Remove',
@@ -105,11 +91,21 @@ export function confirmRemoval(session, selected, bucket, onChange) {
                 await batch.each(await batch.eachFile(selected, remove), remove, 1);
             } finally {
                 if (removed + kept.length > 0) {
-                    reportRemoval(removed, kept, onChange);
+                    reportRemoval(removed, kept, session.s3_key && keepsVersions(bucket), onChange);
                 }
                 onChange();
             }
             batch.check();
         },
     });
+}
+
+/**
+ * @param {Session} session
+ * @param {StoredFile[]} selected They are in one bucket.
+ * @param {() => void} onChange
+ */
+export function confirmRemoval(session, selected, onChange) {
+    openWhenRead(`Remove ${describe(selected)}`, () => requireBucket(selected[0].name),
+        bucket => openRemoval(session, selected, bucket, onChange));
 }

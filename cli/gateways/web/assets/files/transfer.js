@@ -1,14 +1,16 @@
 /** Renames, moves and copies files and folders inside the swarm. None of these replaces a file. */
 import { api, hasCode } from '../lib/api.js';
-import { h } from '../lib/dom.js';
+import { bucketName, requireBucket } from '../lib/buckets.js';
+import { h, render } from '../lib/dom.js';
 import { count } from '../lib/format.js';
-import { textField } from '../ui/fields.js';
+import { checkField, textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
 import { toast } from '../ui/toast.js';
+import { warning } from '../ui/widgets.js';
 import { Batch } from './batch.js';
-import { baseName, describe, isFolder } from './entry.js';
+import { baseName, checkPath, describe, isFolder } from './entry.js';
 
-/** @import { StoredFile } from '../lib/types.js' */
+/** @import { Bucket, StoredFile } from '../lib/types.js' */
 
 /**
  * Gives each name that begins with `from` the beginning `to`.
@@ -38,6 +40,14 @@ async function transfer(route, selected, { from, to }, progress) {
     toast(`${route === 'move' ? 'Moved' : 'Copied'} ${count(batch.done, 'file')}.`);
 }
 
+/** @param {Bucket} bucket Returns the effects of its rules on the files that arrive from another one. */
+function effectsOf({ name, public: isPublic, expires }) {
+    return [
+        isPublic && `Bucket ${name} is public, so others may read the files there.`,
+        expires && `Bucket ${name} has expiry rules, which may delete the files there.`,
+    ].flatMap(effect => effect || []);
+}
+
 /**
  * @param {'move' | 'copy'} route
  * @param {string} folder It has the selected entries.
@@ -47,14 +57,23 @@ async function transfer(route, selected, { from, to }, progress) {
 export function askDestination(route, folder, selected, onChange) {
     const verb = route === 'move' ? 'Move' : 'Copy';
     const progress = h('p', { class: 'muted' });
-    const hint = 'BUCKET/ or BUCKET/FOLDER/. A new folder is created.';
+    const caution = h('div');
+    const hint = 'BUCKET/ or BUCKET/FOLDER/. The bucket must exist, but the folder may be new.';
     openForm({
         title: `${verb} ${describe(selected)}`,
-        body: [textField('to', 'To the folder', { value: folder, required: true, hint }), progress],
+        body: [textField('to', 'To the folder', { value: folder, required: true, hint }), caution, progress],
         confirm: verb,
-        submit: values => {
+        submit: async values => {
             const to = `${values.to.replace(/^(s3:)?\/+|\/+$/g, '')}/`;
-            return transfer(route, selected, { from: folder, to }, progress).finally(onChange);
+            checkPath(to);
+            const bucket = await requireBucket(to);
+            const effects = bucket.name === bucketName(folder) ? [] : effectsOf(bucket);
+            const consent = `accepts-${bucket.name}`;
+            if (effects.length > 0 && !values[consent]) {
+                render(caution, effects.map(effect => warning(effect)), checkField(consent, `${verb} them anyway`));
+                throw new Error('confirm this destination, or choose another');
+            }
+            await transfer(route, selected, { from: folder, to }, progress).finally(onChange);
         },
     });
 }
@@ -75,6 +94,7 @@ export function askNewName(folder, entry, onChange) {
             if (name === '' || name.includes('/')) {
                 throw new Error('give a name without a slash; Move changes the folder');
             }
+            checkPath(name);
             const to = folder + name + (isFolder(entry.name) ? '/' : '');
             await transfer('move', [entry], { from: entry.name, to }, progress).finally(onChange);
         },

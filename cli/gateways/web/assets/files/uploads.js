@@ -1,8 +1,11 @@
 /** The upload queue and its panel. Uploads continue while the user opens other pages of the dashboard. */
-import { ApiError, api, hasCode, putContent } from '../lib/api.js';
+import { ApiError, api, hasCode, loginEnded, putContent } from '../lib/api.js';
+import { bucketName, findBucket } from '../lib/buckets.js';
 import { byId, h, render } from '../lib/dom.js';
 import { count, errorText, number, size, visible } from '../lib/format.js';
-import { bar, button, muted } from '../ui/widgets.js';
+import { openForm, openWhenRead } from '../ui/form.js';
+import { bar, button, muted, warning } from '../ui/widgets.js';
+import { keepsVersions } from './retention.js';
 
 /** @typedef {{name: string, file: File, replace: boolean}} Upload */
 /** @typedef {ReturnType<typeof newBatch>} Batch */
@@ -81,6 +84,9 @@ async function runNext(owner) {
 
 /** @param {Upload} upload */
 function add(upload) {
+    if (loginEnded.aborted) {
+        return;
+    }
     batch.queue.push(upload);
     batch.totalBytes += upload.file.size;
     runNext(batch);
@@ -100,8 +106,26 @@ function problem(title, lines, remedy) {
             lines.length > LISTED_NAMES_MAX && h('li', {}, `and ${number(lines.length - LISTED_NAMES_MAX)} more`)));
 }
 
+/** It asks first if a replaced file would be lost. */
 function replaceConflicts() {
-    batch.conflicts.splice(0).forEach(upload => add({ ...upload, replace: true }));
+    const owner = batch;
+    const chosen = new Set(owner.conflicts);
+    const names = [...new Set(owner.conflicts.map(({ name }) => bucketName(name)))];
+    const title = `Replace ${count(chosen.size, 'file')}`;
+    const replace = async () => {
+        owner.conflicts = owner.conflicts.filter(upload => !chosen.has(upload));
+        chosen.forEach(upload => add({ ...upload, replace: true }));
+    };
+    openWhenRead(title, () => Promise.all(names.map(findBucket)), buckets => {
+        const forgetful = buckets.flatMap(bucket => bucket && !keepsVersions(bucket) ? bucket.name : []);
+        if (forgetful.length === 0) {
+            replace();
+            return;
+        }
+        const body = forgetful.map(name =>
+            warning(`Bucket ${name} keeps no old versions now, so its files are replaced for good.`));
+        openForm({ title, body, confirm: 'Replace', danger: true, submit: replace });
+    });
 }
 
 function retryFailures() {
@@ -114,6 +138,7 @@ function close() {
     if (batch.running.size === 0) {
         batch = newBatch();
         byId('uploads').hidden = true;
+        byId('page').focus({ preventScroll: true });
     }
 }
 
@@ -146,6 +171,12 @@ function redrawSoon() {
     redrawTimer ||= setTimeout(redraw, REDRAW_MS);
 }
 
+loginEnded.addEventListener('abort', () => {
+    batch.cancel.abort();
+    batch = newBatch();
+    redraw();
+});
+
 /** Call this before adding files. The signal fires if the user cancels, and the caller must then add no more. */
 export function beginUploads() {
     if (batch.cancel.signal.aborted) {
@@ -168,6 +199,9 @@ export function enqueue(name, file) {
  * @param {unknown} error
  */
 export function recordFailure(name, error) {
+    if (loginEnded.aborted) {
+        return;
+    }
     batch.failures.push({ name, cause: errorText(error) });
     redrawSoon();
 }

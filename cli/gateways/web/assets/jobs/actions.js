@@ -2,10 +2,11 @@
 import { api } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { visible } from '../lib/format.js';
+import { isAdmin, mayChangeSpace } from '../lib/rights.js';
 import { openForm } from '../ui/form.js';
 import { button } from '../ui/widgets.js';
 
-/** @import { Job } from '../lib/types.js' */
+/** @import { Job, JobDetails, Session } from '../lib/types.js' */
 
 /** @param {Job} job */
 function isActive({ state }) {
@@ -32,12 +33,16 @@ const ACTIONS = [{
 }];
 
 /**
+ * @param {Session} session
  * @param {string} pool
- * @param {Job} job
+ * @param {JobDetails} job
  * @param {() => void} onChange
  */
-export function jobButtons(pool, job, onChange) {
-    return ACTIONS.filter(action => action.applies(job)).map(({ label, route, explanation, danger }) =>
+export function jobButtons(session, pool, job, onChange) {
+    const mayStart = isAdmin(session) || job.settings.includes('allow-run=yes');
+    const allowed = ACTIONS.filter(({ route }) =>
+        mayChangeSpace(session, `jobs/${pool}`) && (mayStart || route === 'job/stop'));
+    return allowed.filter(action => action.applies(job)).map(({ label, route, explanation, danger }) =>
         button(label, () => openForm({
             title: `${label}: ${visible(job.name)}`,
             body: h('p', {}, explanation),

@@ -1,14 +1,15 @@
 /** Follows the output of a task. */
 import { api } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { size } from '../lib/format.js';
+import { size, withoutEscapes } from '../lib/format.js';
 
 /** Older output is dropped from the page. */
 const CHARACTERS_MAX = 500_000;
 /** The view follows the end of the log while it is scrolled at most this far from it. */
 const AT_END_PX = 8;
-// eslint-disable-next-line no-control-regex -- Terminals' colour sequences start with the escape character.
-const COLOUR_SEQUENCE = /\u001b\[[\d;]*m/g;
+/** A piece of output may end within an escape sequence, or between the two characters of a line end. */
+// eslint-disable-next-line no-control-regex -- These sequences consist of control characters.
+const UNFINISHED = /(\r|\x1b(\[[0-?]{0,64}[ -/]?|[\]P^_][^\x07\x1b\n]{0,2048}\x1b?|[ -/])?)$/;
 
 export class LogView {
     element = h('pre', { class: 'log', tabindex: 0, role: 'group', 'aria-label': 'Output' });
@@ -18,6 +19,8 @@ export class LogView {
     /** @type {string | number | undefined} */
     #after;
     #characters = 0;
+    /** @type {Record<string, string>} The unfinished end of each stream. */
+    #held = {};
 
     /**
      * @param {string} pool
@@ -29,26 +32,34 @@ export class LogView {
 
     /**
      * Loads the next piece of the task's output. Another task or attempt starts a new log.
-     * @param {import('../lib/types.js').Task} task
+     * @param {import('../lib/types.js').Task | undefined} task
      * @returns {Promise<boolean>} Whether more output is waiting.
      */
-    async follow({ task, token }) {
+    async follow(task) {
         const { element } = this;
-        if (this.#attempt !== `${task} ${token}`) {
-            this.#attempt = `${task} ${token}`;
+        const attempt = `${task?.task} ${task?.token}`;
+        if (this.#attempt !== attempt) {
+            this.#attempt = attempt;
+            this.#held = {};
             this.#after = undefined;
             this.#characters = 0;
             element.replaceChildren();
             element.classList.remove('cut');
         }
-        const { output, next, more } = await api.get('job/log', { ...this.#job, task, after: this.#after });
+        if (!task || task.attempts === 0) {
+            return false;
+        }
+        const query = { ...this.#job, task: task.task, after: this.#after };
+        const { output, next, more } = await api.get('job/log', query);
         const atEnd = element.scrollHeight - element.scrollTop - element.clientHeight <= AT_END_PX;
         this.#after = next;
         for (const { stream, text, lost } of output) {
             if (lost > 0) {
                 this.#append('muted', `\n[${size(lost)} of output lost]\n`);
             }
-            this.#append(stream === 'stderr' ? 'stderr' : 'stdout', text.replace(COLOUR_SEQUENCE, ''));
+            const joined = (this.#held[stream] ?? '') + text;
+            this.#held[stream] = UNFINISHED.exec(joined)?.[0] ?? '';
+            this.#append(stream === 'stderr' ? 'stderr' : 'stdout', withoutEscapes(joined.replace(UNFINISHED, '')));
         }
         if (atEnd) {
             element.scrollTop = element.scrollHeight;

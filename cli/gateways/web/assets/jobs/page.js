@@ -3,12 +3,14 @@ import { api } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
 import { commandLine, dateTime, number, size, visible } from '../lib/format.js';
 import { poll } from '../lib/poll.js';
+import { seesSwarm } from '../lib/rights.js';
 import { link } from '../lib/route.js';
+import { matches, searchField } from '../ui/fields.js';
 import { Pager, pageOf } from '../ui/pager.js';
 import { table } from '../ui/table.js';
-import { badge, card, muted, pageHeader, placeholder, tabs } from '../ui/widgets.js';
+import { badge, card, empty, lines, muted, pageHeader, placeholder, tabs } from '../ui/widgets.js';
 import { mountJob } from './job.js';
-import { stateBadge, taskCounts } from './state.js';
+import { jobState, taskCounts, trouble } from './state.js';
 
 /** @import { Agent, Job, Page } from '../lib/types.js' */
 
@@ -21,18 +23,20 @@ function kindCell({ kind, schedule }) {
 
 /** @param {Job} job */
 function commandCell(job) {
-    return h('code', { class: 'clamp' }, visible(commandLine(job.command)));
+    return h('code', { class: 'clamp' }, lines(commandLine(job.command)));
 }
 
 /**
  * @param {Job[]} jobs
  * @param {string} pool
+ * @param {boolean} isFiltered
  */
-function jobTable(jobs, pool) {
-    const whenEmpty = ['This pool has no jobs. ', h('code', {}, 'shoal run'), ' submits one.'];
+function jobTable(jobs, pool, isFiltered) {
+    const whenEmpty = isFiltered ? 'No job matches the filter.'
+        : ['This pool has no jobs. ', h('code', {}, 'shoal run'), ' submits one.'];
     return table(jobs, job => job.name, whenEmpty, [
         { title: 'Job', cell: ({ name }) => h('a', { href: link('jobs', { pool, job: name }) }, visible(name)) },
-        { title: 'State', cell: job => stateBadge(job.state) },
+        { title: 'State', cell: jobState },
         { title: 'Kind', cell: kindCell },
         { title: 'Tasks', cell: job => h('span', { class: 'words' }, taskCounts(job)) },
         { title: 'Command', kind: 'long', cell: commandCell },
@@ -58,10 +62,10 @@ function agentTable(agents) {
 
 /** @type {Page['mount']} */
 export function mount(root, context) {
-    const { params, signal } = context;
-    const pool = params.get('pool') ?? 'default';
+    const { session, params, signal } = context;
+    const chosen = params.get('pool') ?? (seesSwarm(session) ? 'default' : null);
     if (params.has('job')) {
-        mountJob(root, context, pool);
+        mountJob(root, context, chosen ?? 'default');
         return;
     }
     const poolTabs = h('div');
@@ -69,16 +73,27 @@ export function mount(root, context) {
     const agentList = placeholder();
     /** @type {Pager<number>} */
     const pager = new Pager(() => refresh());
-    root.append(pageHeader('Jobs', poolTabs), h('section', { class: 'card' }, jobList), card('Agents', agentList));
+    const search = searchField('Filter jobs', () => pager.rewind());
+    root.append(pageHeader('Jobs', poolTabs, search),
+        h('section', { class: 'card' }, jobList), card('Agents', agentList));
 
-    /** @type {string[] | undefined} Listing the pools reads all arcs, so it happens once. */
-    let pools;
+    /** @type {string[]} Listing the pools reads all arcs, so it is repeated only while there is none. */
+    let pools = [];
     const refresh = poll(signal, INTERVAL_MS, async () => {
-        pools ??= [...new Set([pool, ...(await api.get('pools')).pools])].sort();
+        if (pools.length === 0) {
+            pools = [...new Set([...chosen ? [chosen] : [], ...(await api.get('pools')).pools])].sort();
+        }
+        const pool = chosen ?? pools.at(0);
+        if (!pool) {
+            [jobList, agentList].forEach(list => render(list, empty('No pool that this login may read is in use.')));
+            return;
+        }
         render(poolTabs,
             pools.length > 1 && tabs(pools.map(name => [visible(name), link('jobs', { pool: name }), name === pool])));
         const { jobs, agents } = await api.get('jobs', { pool });
-        render(jobList, pageOf(pager, jobs, rows => jobTable(rows, pool)));
+        const found = jobs.filter(job =>
+            matches(search, [job.name, job.kind, trouble(job)?.label ?? job.state, ...job.command]));
+        render(jobList, pageOf(pager, found, rows => jobTable(rows, pool, jobs.length > 0)));
         render(agentList, agentTable(agents));
     });
 }

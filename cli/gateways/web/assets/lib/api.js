@@ -1,13 +1,18 @@
-/** Requests to the routes of cli/manual/web-api.md. */
+/** Requests to the routes of cli/gateways/web/API.md. */
 
 /** @import { Reads, Session } from './types.js' */
 /** @typedef {Record<string, string | number | boolean | null | undefined>} Query */
 
 const READ_TIMEOUT_MS = 30_000;
-const NO_RESPONSE = 'the dashboard does not respond';
+export const NO_RESPONSE = 'the dashboard does not respond; check the network, and that \'shoal web\' is running';
+const PROXY_LIMIT = 'a proxy in front of the dashboard refuses a file of this size; raise its limit';
+
+const login = new AbortController();
+/** A document serves one login. This signal fires when that ends, or if there is none. */
+export const loginEnded = login.signal;
 
 let csrf = '';
-let loggedOut = () => {};
+let pageLeft = loginEnded;
 
 export class ApiError extends Error {
     /**
@@ -52,10 +57,21 @@ function resultOf(status, body) {
         return body;
     }
     if (status === 401) {
-        loggedOut();
+        endLogin();
     }
-    const { code = 'UNAVAILABLE', message = `${NO_RESPONSE} properly (HTTP ${status})` } = body?.error ?? {};
-    throw new ApiError(code, message);
+    if (body?.error) {
+        throw new ApiError(body.error.code, body.error.message);
+    }
+    throw status === 413 ? new ApiError('TOO_LARGE', PROXY_LIMIT) : new ApiError('UNREACHABLE', NO_RESPONSE);
+}
+
+/**
+ * Never settles once the login has ended, so that no task continues, and none shows a name to the next user.
+ * @template T
+ * @param {Promise<T>} result
+ */
+function duringLogin(result) {
+    return result.finally(() => loginEnded.aborted && new Promise(() => {}));
 }
 
 /**
@@ -71,37 +87,51 @@ function send(url, options) {
 /**
  * @param {string} method
  * @param {string} url
- * @param {object} [body]
- * @param {Record<string, string>} [headers]
+ * @param {{body?: object, headers?: Record<string, string>, signal?: AbortSignal}} options
  */
-async function request(method, url, body, headers) {
+async function request(method, url, { body, headers, signal }) {
     const response = await send(url, {
         method,
         headers: { 'X-Shoal-CSRF': csrf, ...body && { 'Content-Type': 'application/json' }, ...headers },
         body: JSON.stringify(body),
-        signal: method === 'GET' ? AbortSignal.timeout(READ_TIMEOUT_MS) : null,
+        signal,
     });
     return resultOf(response.status, await response.json().catch(() => null));
 }
 
+/** @param {AbortSignal} signal */
+function withTimeout(signal) {
+    return AbortSignal.any([signal, AbortSignal.timeout(READ_TIMEOUT_MS)]);
+}
+
 export const api = {
-    /** @type {<R extends keyof Reads>(route: R, query?: Query) => Promise<Reads[R]>} */
-    get: (route, query) => request('GET', apiUrl(route, query)),
+    /** @type {<R extends keyof Reads>(route: R, query?: Query, signal?: AbortSignal) => Promise<Reads[R]>} */
+    get: (route, query, signal = pageLeft) =>
+        duringLogin(request('GET', apiUrl(route, query), { signal: withTimeout(signal) })),
     /** @type {(route: string, body: object) => Promise<any>} */
-    post: (route, body) => request('POST', apiUrl(route), body),
+    post: (route, body) => duringLogin(request('POST', apiUrl(route), { body, signal: loginEnded })),
     /** @type {(route: string, body: object) => Promise<any>} */
-    patch: (route, body) => request('PATCH', apiUrl(route), body),
+    patch: (route, body) => duringLogin(request('PATCH', apiUrl(route), { body, signal: loginEnded })),
     /** @type {(route: string, query?: Query, headers?: Record<string, string>) => Promise<any>} */
-    delete: (route, query, headers) => request('DELETE', apiUrl(route, query), undefined, headers),
+    delete: (route, query, headers) =>
+        duringLogin(request('DELETE', apiUrl(route, query), { headers, signal: loginEnded })),
 };
+
+/**
+ * A browser opens only six connections, which the reads of earlier pages would fill during an outage.
+ * @param {AbortSignal} signal Ends the reads that start from now on, unless they have their own.
+ */
+export function endReadsWith(signal) {
+    pageLeft = signal;
+}
 
 /** @param {string} url Throws the error that a download would meet. The response to HEAD would lack its message. */
 export async function checkDownload(url) {
-    const response = await send(url, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
+    const response = await duringLogin(send(url, { signal: withTimeout(loginEnded) }));
     if (response.ok) {
         await response.body?.cancel();
     } else {
-        resultOf(response.status, await response.json().catch(() => null));
+        await duringLogin(response.json().catch(() => null).then(body => resultOf(response.status, body)));
     }
 }
 
@@ -111,8 +141,14 @@ export async function checkDownload(url) {
  * @param {Blob} content
  * @param {(sentBytes: number) => void} onProgress
  * @param {AbortSignal} signal
+ * @returns {Promise<unknown>}
  */
-export async function putContent(query, content, onProgress, signal) {
+export function putContent(query, content, onProgress, signal) {
+    return duringLogin(sendContent(query, content, onProgress, signal));
+}
+
+/** @type {(...args: Parameters<typeof putContent>) => Promise<unknown>} */
+async function sendContent(query, content, onProgress, signal) {
     signal.throwIfAborted();
     const xhr = new XMLHttpRequest();
     const abort = () => xhr.abort();
@@ -133,13 +169,22 @@ export async function putContent(query, content, onProgress, signal) {
 }
 
 /** @returns {Promise<Session>} */
-export async function startSession() {
-    const session = await api.get('session');
-    csrf = session.csrf ?? '';
+export async function readSession() {
+    const session = await api.get('session', {}, loginEnded);
+    csrf ||= session.csrf ?? '';
     return session;
 }
 
-/** @param {() => void} handler Runs when a response reports that the login has ended. */
-export function onLogout(handler) {
-    loggedOut = handler;
+/** Stops all work of this document. The session itself ends with `logOut`. */
+export function endLogin() {
+    login.abort();
+}
+
+/** @param {object} secrets */
+export function logIn(secrets) {
+    return request('POST', apiUrl('login'), { body: secrets });
+}
+
+export function logOut() {
+    return request('DELETE', apiUrl('session'), {});
 }

@@ -5,6 +5,10 @@ const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
 /** The characters that the commands escape too (cli/term/format.c). They are invisible or reorder the text. */
 const HIDDEN = /[\p{Cc}\u00ad\u061c\u180e\u200b-\u200f\u2028-\u202e\u2060-\u206f\uef00-\uefff\ufeff\u{e0000}-\u{e007f}]/gu;
 
+/** A control sequence, a command string with its terminator, or another escape sequence (ECMA-48 §5.4 and §5.6). */
+// eslint-disable-next-line no-control-regex -- These sequences consist of control characters.
+const ESCAPE_SEQUENCE = /\x1b(\[[0-?]*[ -/]*[@-~]|[\]P^_][^\x07\x1b\n]*(\x07|\x1b\\)?|[ -/]*[0-~])/g;
+
 /** @param {number} bytes */
 export function size(bytes) {
     let unit = 0;
@@ -73,6 +77,16 @@ export function dateTime(time) {
 /** @param {string} name A user's name for something. Its hidden characters become escapes. */
 export function visible(name) {
     return name.replace(HIDDEN, character => `\\u${character.codePointAt(0)?.toString(16).padStart(4, '0')}`);
+}
+
+/** @param {string} text A user's text of any number of lines. As `visible`, but line ends and tabs stay. */
+export function visibleLines(text) {
+    return text.split(/(\r?\n|\t)/).map((part, index) => index % 2 ? part : visible(part)).join('');
+}
+
+/** @param {string} text The output of a program. Its sequences and controls for a terminal are dropped. */
+export function withoutEscapes(text) {
+    return text.replace(ESCAPE_SEQUENCE, '').replace(/\r+\n?/g, '\n').replace(/[^\P{Cc}\n\t]/gu, '');
 }
 
 /** @param {string} text A message of the server, which starts in lower case and has no full stop. */

@@ -1,13 +1,12 @@
 /** The swarm's verdict in the header of every page, and in the title of the tab. */
-import { api } from './api.js';
+import { api, loginEnded } from './api.js';
 import { byId, h, render } from './dom.js';
+import { repeat } from './poll.js';
 import { link } from './route.js';
 
 /** @import { Health, Tone } from './types.js' */
 
 const INTERVAL_MS = 3000;
-/** The title is all that a hidden tab shows. */
-const HIDDEN_INTERVAL_MS = 30_000;
 
 /** @type {Record<Health | 'unknown', {title: string, tone: Tone, meaning: string}>} */
 export const VERDICTS = {
@@ -36,21 +35,13 @@ function show(state) {
         verdict && h('a', { class: `badge ${verdict.tone}`, href, title: verdict.meaning }, verdict.title));
 }
 
-/** @param {AbortSignal} signal Fires at the logout. */
+/** @param {AbortSignal} signal Fires when the login ends, or gets other rights. */
 export function followHealth(signal) {
-    let timer = 0;
-    async function update() {
-        const overview = await api.get('overview').catch(() => null);
-        clearTimeout(timer);
+    signal.addEventListener('abort', () => show(null));
+    repeat(signal, INTERVAL_MS, async () => {
+        const overview = await api.get('overview', {}, loginEnded).catch(() => null);
         if (!signal.aborted) {
             show(overview && !overview.stale ? overview.status.verdict.state : 'unknown');
-            timer = setTimeout(update, document.hidden ? HIDDEN_INTERVAL_MS : INTERVAL_MS);
         }
-    }
-    document.addEventListener('visibilitychange', () => document.hidden || update(), { signal });
-    signal.addEventListener('abort', () => {
-        clearTimeout(timer);
-        show(null);
     });
-    update();
 }

@@ -7,9 +7,29 @@ import { markFresh, markStale } from './freshness.js';
 /** Data counts as stale once its update has taken this long. */
 const OVERDUE_MS = 4000;
 const RETRY_MS = 3000;
+/** The title is all that a hidden tab shows. */
+const HIDDEN_INTERVAL_MS = 30_000;
 
-/** The interval of a page that loads once. It still retries after a failure. */
+/** The interval of a page that loads once, and again when the user returns to its tab or after a failure. */
 export const ON_DEMAND = Infinity;
+
+/**
+ * Runs a check that belongs to no page: now, and again after each run has ended. A hidden tab runs it seldom.
+ * @param {AbortSignal} signal
+ * @param {number} intervalMs
+ * @param {() => Promise<void>} check It does not throw.
+ */
+export async function repeat(signal, intervalMs, check) {
+    while (!signal.aborted) {
+        await check();
+        const woken = new AbortController();
+        await new Promise(resolve => {
+            setTimeout(resolve, document.hidden ? HIDDEN_INTERVAL_MS : intervalMs);
+            document.addEventListener('visibilitychange', resolve, { signal: woken.signal });
+        });
+        woken.abort();
+    }
+}
 
 /**
  * Runs `update` now, and again `intervalMs` after each run has ended. Runs never overlap, and a hidden tab starts none.
@@ -34,7 +54,7 @@ export function poll(signal, intervalMs, update) {
 
     /** Returns the delay before the next run. */
     async function run() {
-        const overdue = setTimeout(() => readAtMs !== null && report('the update is overdue'), OVERDUE_MS);
+        const overdue = setTimeout(() => report('the swarm is slow to respond'), OVERDUE_MS);
         try {
             const reading = await update();
             // The time stays fixed while the data is stale, or screen readers would repeat the banner.
@@ -68,7 +88,7 @@ export function poll(signal, intervalMs, update) {
         runIfDue();
     }
 
-    document.addEventListener('visibilitychange', runIfDue, { signal });
+    document.addEventListener('visibilitychange', refresh, { signal });
     queueMicrotask(refresh);
     return refresh;
 }

@@ -1,4 +1,4 @@
-/** Types only: the contract of a page, and the objects of cli/manual/web-api.md. The browser never loads this file. */
+/** Types only: a page, and the objects of cli/gateways/web/API.md. The browser never loads this file. */
 
 /**
  * @typedef {object} Context
@@ -16,6 +16,9 @@
  * @property {string[]} prefixes
  * @property {string[]} write_prefixes
  * @property {boolean} s3_key
+ * @property {boolean} creates_buckets
+ * @property {string | null} s3_url
+ * @property {string} expires
  * @property {string | null} csrf
  */
 /** @typedef {{age_ms: number, stale: boolean, error: string | null}} Reading */
@@ -71,6 +74,7 @@
  * @property {Repair | null} repair
  * @property {number} ring_version
  * @property {number} last_event
+ * @property {number} started_ms
  */
 /** @typedef {'healthy' | 'under_replicated' | 'leaderless'} ArcState */
 /** @typedef {{state: ArcState, copies: number, leader: number | null, nodes: number[]}} Arc */
@@ -106,6 +110,9 @@
  * @property {boolean | null} expires
  * @property {number | null} expire_days
  * @property {{kind: string, text: string}[]} [rules] Only for an admin.
+ * @property {{prefix: string, write: boolean}[]} [writable] Only for an S3 key.
+ * @property {string} [layout]
+ * @property {string} [sse]
  * @property {Record<string, string>} settings
  */
 /**
@@ -116,6 +123,9 @@
  * @property {string} [changed] The modification time of the original file.
  * @property {string} version
  * @property {string | null} [removed]
+ * @property {string | null} [ended] This and the following are those of an old version.
+ * @property {boolean} [history]
+ * @property {boolean} [versioned]
  */
 /** @typedef {{id: string, url: string, name: string, created_by: string, created: string, expires: string}} Share */
 /** @typedef {StoredFile & {kept: boolean, marker?: boolean}} Version */
@@ -137,6 +147,9 @@
  * @property {string | null} owner
  * @property {boolean} disowned
  * @property {string | null} obstacle
+ * @property {string | null} last_state
+ * @property {string | null} last_result
+ * @property {string | null} [update_failure]
  * @property {string} [schedule]
  * @property {string | null} [next]
  */
@@ -153,7 +166,8 @@
  * @property {number | null} signal
  * @property {string | null} message
  */
-/** @typedef {Job & {tasks: Task[], agents: {name: string, fits: boolean, reason: string | null}[]}} JobDetails */
+/** @typedef {{name: string, fits: boolean, reason: string | null}} Candidate */
+/** @typedef {Job & {settings: string[], tasks: Task[], agents: Candidate[]}} JobDetails */
 /**
  * @typedef {object} Agent
  * @property {string} name
@@ -174,10 +188,11 @@
  */
 /** @typedef {{bucket: string, prefix: string, allow: string[], deny: string[]}} S3Right */
 /**
- * @typedef {{name: string, access_key: string, created: string, created_by: string | null, create_buckets: boolean,
- *     rights: S3Right[]}} S3Key
+ * @typedef {{name: string, id: string, access_key: string, created: string, created_by: string | null,
+ *     create_buckets: boolean, rights: S3Right[]}} S3Key
  * @typedef {{folder: string, id: string, machine: string, directory: string, readable: boolean, state: string,
- *     last_sync: string | null, needs_attention: boolean}} SyncMachine
+ *     last_sync: string | null, needs_attention: boolean, problems: Record<string, number>,
+ *     examples: {problem: string, path: string, detail: string}[]}} SyncMachine
  */
 
 /**
@@ -205,9 +220,10 @@
  *     pools: {pools: string[]},
  *     jobs: {jobs: Job[], agents: Agent[]},
  *     job: JobDetails,
+ *     'job/items': {items: {task: number, item: string}[]},
  *     'job/log': {output: {stream: string, text: string, lost: number}[], next: string | number, more: boolean},
  *     clients: {clients: Client[]},
- *     's3-keys': {keys: S3Key[]},
+ *     's3-keys': {keys: S3Key[], owners: {bucket: string, id: string}[], owners_complete: boolean},
  * }} Reads
  */
 

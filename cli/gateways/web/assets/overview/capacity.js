@@ -7,6 +7,7 @@ import { bar, card, facts, muted, usageBar } from '../ui/widgets.js';
 /** @import { Member, Overview } from '../lib/types.js' */
 
 const AWAITED_MAX = 2;
+const FULLNESS = 'The part of its disk that cannot take new files, including other programs’ files and a reserve.';
 
 /** @param {Member} member Other programs' files and the reserve count too. */
 function fullness({ capacity, usable, used }) {
@@ -21,7 +22,10 @@ export function capacity({ capacity: { used, total }, status }) {
         usageBar(used, total),
         facts([
             ['Free', status.usable === null ? 'unknown' : `${size(status.usable)} for files`],
-            ['Fullest node', fullest && `${memberName(fullest)}, ${percent(fullness(fullest))}`],
+            ['Fullest node', fullest && [
+                `${memberName(fullest)}, ${percent(fullness(fullest))}`,
+                h('small', {}, FULLNESS),
+            ]],
         ]),
     ]);
 }

@@ -1,9 +1,9 @@
 /** The latest lines of the nodes' logs. */
 import { h, render } from '../lib/dom.js';
-import { clock, dateTime, visible } from '../lib/format.js';
+import { clock, dateTime } from '../lib/format.js';
 import { memberName } from '../lib/members.js';
-import { searchField } from '../ui/fields.js';
-import { badge, card, empty } from '../ui/widgets.js';
+import { matches, searchField } from '../ui/fields.js';
+import { badge, card, empty, lines } from '../ui/widgets.js';
 
 /** @import { LogEvent, Member } from '../lib/types.js' */
 
@@ -21,7 +21,7 @@ function eventLine({ time_ms: time, name, level, message }) {
     return h('li', {},
         h('time', { title: dateTime(time) }, shortTime(time)),
         h('span', { class: 'muted clip' }, name),
-        h('span', {}, level !== 'info' && badge(level, level === 'error' ? 'bad' : 'warn'), visible(message)));
+        h('span', {}, level !== 'info' && badge(level, level === 'error' ? 'bad' : 'warn'), lines(message)));
 }
 
 /** @param {LogEvent} event */
@@ -45,6 +45,10 @@ export class EventView {
         return this.#events.at(-1)?.id;
     }
 
+    clear() {
+        this.#events = [];
+    }
+
     /**
      * @param {LogEvent[]} events
      * @param {Member[]} members
@@ -56,15 +60,14 @@ export class EventView {
     }
 
     #draw() {
-        const wanted = this.#search.value.trim().toLowerCase();
         const shown = this.#events
             .map(event => ({ ...event, name: this.#names.get(event.node) ?? `node ${event.node}` }))
             .filter(event => (this.#routine.checked || !isRoutine(event))
-                && [event.name, event.level, event.kind, event.message].join(' ').toLowerCase().includes(wanted))
+                && matches(this.#search, [event.name, event.level, event.kind, event.message]))
             .sort((a, b) => b.time_ms - a.time_ms || b.id - a.id)
             .slice(0, SHOWN_MAX);
         render(this.#list, shown.length === 0
-            ? empty(wanted ? 'No event matches the filter.' : 'There are no events to show.')
+            ? empty(this.#search.value ? 'No event matches the filter.' : 'There are no events to show.')
             : h('ol', { class: 'events', tabindex: 0, 'aria-label': 'Events, newest first' }, shown.map(eventLine)));
     }
 }

@@ -29,10 +29,15 @@ export function mount(root, { signal }) {
     /** @type {Ring | undefined} */
     let ring;
     let lastEvent = 0;
+    let startedMs = 0;
 
     poll(signal, INTERVAL_MS, async () => {
         const overview = await api.get('overview');
         const { status } = overview;
+        if (overview.started_ms !== startedMs) { // A dashboard that restarts collects the recent events again.
+            startedMs = overview.started_ms;
+            events.clear();
+        }
         const [newRing, { samples }, news] = await Promise.all([
             ring?.version === overview.ring_version ? ring : api.get('ring'),
             api.get('charts', { after: charts.lastTimeMs }),

@@ -2,13 +2,9 @@
 import { h } from '../lib/dom.js';
 import { count, sentence } from '../lib/format.js';
 import { VERDICTS } from '../lib/health.js';
+import { withCommands } from '../lib/remedy.js';
 
 /** @import { Status } from '../lib/types.js' */
-
-/** @param {string} remedy Its quoted commands become code. */
-function withCommands(remedy) {
-    return sentence(remedy).split(/'(shoal [^']*)'/).map((part, index) => index % 2 ? h('code', {}, part) : part);
-}
 
 /** @param {Status} status */
 export function verdict({ verdict: { state, reasons }, members, replicas, tolerance }) {

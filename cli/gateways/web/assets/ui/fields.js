@@ -91,3 +91,11 @@ export function searchField(label, onChange) {
     return h('input',
         { type: 'search', placeholder: label, 'aria-label': label, oninput: afterTyping(onChange), ...LITERAL });
 }
+
+/**
+ * @param {HTMLInputElement} search
+ * @param {(string | null | undefined)[]} texts Those of a row.
+ */
+export function matches(search, texts) {
+    return texts.join(' ').toLowerCase().includes(search.value.trim().toLowerCase());
+}

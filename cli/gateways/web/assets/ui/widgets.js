@@ -1,6 +1,6 @@
 /** Small elements that all pages share. */
 import { h } from '../lib/dom.js';
-import { visible } from '../lib/format.js';
+import { visible, visibleLines } from '../lib/format.js';
 
 /** @import { Child } from '../lib/dom.js' */
 /** @import { Tone } from '../lib/types.js' */
@@ -29,9 +29,19 @@ export function muted(...text) {
     return h('span', { class: 'muted' }, ...text);
 }
 
+/** @param {Child[]} text A consequence that the user may not expect. */
+export function warning(...text) {
+    return h('p', { class: 'warning' }, ...text);
+}
+
 /** @param {Child[]} text Explains why a list has no entries. */
 export function empty(...text) {
     return h('p', { class: 'empty' }, ...text);
+}
+
+/** @param {string} text A user's text, whose line ends stay. */
+export function lines(text) {
+    return h('span', { class: 'lines' }, visibleLines(text));
 }
 
 /** A container whose content is still loading. */
