@@ -299,7 +299,8 @@ set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce 
              APPEND PROPERTY LABELS slow)
 # These take minutes, so they start first.
 set_tests_properties(test_sim_members test_sim_swarm e2e_manual e2e_s3 e2e_slow_mount e2e_slow_part_time e2e_slow_planned_stops
-                     e2e_planned_exits e2e_slow_web_pages previous_s3 PROPERTIES COST 200 TIMEOUT 1800)
+                     e2e_planned_exits e2e_slow_web_pages e2e_slow_web_pages_https e2e_slow_web_pages_nginx
+                     previous_s3 PROPERTIES COST 200 TIMEOUT 1800)
 
 # Without libFuzzer, a fuzzer is a test that replays its seed inputs, and so shows that it links.
 if(SHOAL_FUZZ OR NOT SHOAL_SANITIZE)

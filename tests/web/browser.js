@@ -8,7 +8,7 @@ import { LIMIT_MS } from './swarm.js';
 
 // Unlike import, require follows $NODE_PATH.
 const require = createRequire(import.meta.url);
-const { chromium } = require('playwright-core');
+const { chromium, request } = require('playwright-core');
 
 export const WIDE = { width: 1280, height: 900 };
 export const NARROW = { width: 375, height: 740 };
@@ -30,8 +30,13 @@ export function launchBrowser() {
  * violation of the content security policy, an alert, or a request to another origin.
  */
 export async function openPage(browser, link, options = {}) {
-    const context = await browser.newContext({ viewport: WIDE, ...options });
+    const context = await browser.newContext({ viewport: WIDE, ignoreHTTPSErrors: true, ...options });
     context.setDefaultTimeout(LIMIT_MS);
+    return openTab(context, link);
+}
+
+/** As `openPage`, in the profile of another page. */
+export async function openTab(context, link) {
     const page = await context.newPage();
     page.problems = [];
     page.on('pageerror', error => page.problems.push(error.stack));
@@ -51,6 +56,15 @@ export async function openPage(browser, link, options = {}) {
     });
     await page.goto(link);
     return page;
+}
+
+/** Requests an address without any cookie. */
+export async function fetchAsStranger(url) {
+    const stranger = await request.newContext({ ignoreHTTPSErrors: true, timeout: LIMIT_MS });
+    const response = await stranger.get(url);
+    const result = { status: response.status(), text: await response.text() };
+    await stranger.dispose();
+    return result;
 }
 
 export async function logIn(browser, link, options) {

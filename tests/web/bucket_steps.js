@@ -96,6 +96,7 @@ export async function findNoControlsAsWriter(swarm, browser, name, viewport) {
     assert.equal(await button(writer, `Remove ${name}`).count(), 0);
     assert.equal(await writer.getByRole('link', { name: 'Access' }).count(), 0);
     await button(writer, `Settings ${name}`).click();
+    await field(writer, 'expire').waitFor();
     assert.equal(await dialog(writer).locator('input:enabled, select:enabled').count(), 0);
     await looksRight(writer, 'writer');
     await button(writer, 'Close').click();
@@ -109,6 +110,7 @@ export async function findNoControlsAsWriter(swarm, browser, name, viewport) {
 export async function removeBucket(swarm, admin, name) {
     await visit(admin, 'files');
     await button(admin, `Remove ${name}`).click();
+    await dialog(admin).getByText('cannot be undone').waitFor();
     await looksRight(admin, 'remove');
     await press(admin, 'Remove');
     await row(admin, name).waitFor({ state: 'detached' });

@@ -1,4 +1,4 @@
-/** measure.js [load|kill|cost]...: prints the figures of the dashboard's pages, on three nodes with 1,024 arcs. */
+/** measure.js [load|kill|outage|cost]...: prints the figures of the pages, on three nodes with 1,024 arcs. */
 import fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -49,6 +49,21 @@ async function measureKill(swarm, page) {
     report('from SIGKILL to the new verdict and ring', timesMs);
 }
 
+async function measureOutage(what, swarm, page, victims) {
+    const timesMs = [];
+    for (let run = 0; run < RUNS; run++) {
+        await swarm.awaitHealthy();
+        await page.locator('#outage').waitFor({ state: 'hidden' });
+        await sleep(Math.random() * 1000);
+        const start = performance.now();
+        await Promise.all(victims.map(name => swarm.stop(name, 'SIGKILL')));
+        await page.waitForFunction(() => !document.getElementById('outage').hidden);
+        timesMs.push(performance.now() - start);
+        await Promise.all(victims.map(name => swarm.startNode(name)));
+    }
+    report(`from ${what} to its banner`, timesMs);
+}
+
 function cpuMs(swarm, names) {
     return names.flatMap(name => {
         const tasks = `/proc/${swarm.pid(name)}/task`;
@@ -71,6 +86,12 @@ const MEASUREMENTS = {
         await page.unrouteAll({ behavior: 'wait' });
     },
     kill: measureKill,
+    async outage(swarm, page) {
+        await visit(page, 'files');
+        await measureOutage('the death of its own node', swarm, page, ['alpha']);
+        await measureOutage('the loss of the quorum', swarm, page, ['beta', 'gamma']);
+        await visit(page, 'overview');
+    },
     async cost(swarm, page) {
         await sleep(SETTLE_MS);
         for (const address of ['overview', 'nodes', 'coordination?view=locks', 'jobs', 'access']) {

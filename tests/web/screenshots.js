@@ -55,6 +55,8 @@ const VIEWS = {
     missing: page => visit(page, 'files?path=fotos/'),
     shares: page => visit(page, 'files?shares=1'),
     removed: page => visit(page, 'files?path=photos/&removed=1'),
+    replaced: page => visit(page, 'files?path=photos/&replaced=1'),
+    erase: page => openDialog(page, 'files?path=photos/&removed=1', 'Delete permanently 2026/x.jpg'),
     spaces: page => visit(page, 'coordination'),
     keys: page => visit(page, 'coordination?space=app/settings'),
     locks: page => visit(page, 'coordination?view=locks'),
@@ -98,6 +100,7 @@ async function addFiles(swarm, browser) {
     await swarm.shoal(['rm', 'photos/2026/x.jpg']);
     await swarm.put('photos/2026/mountains.svg', PICTURE.replace('#fd7', '#f97'));
     await swarm.put('photos/2026/mountains.svg', PICTURE, '--meta', 'author=Anna');
+    await swarm.shoal(['bucket', 'create', 'downloads', 'public=yes']);
     await swarm.put('docs/report.pdf', await pdfFile(browser));
     await swarm.put('docs/interview.wav', wavFile(60));
     await swarm.put('docs/notes.txt', 'Scan the remaining boxes.\nAsk Anna about the negatives.\n');
@@ -136,11 +139,13 @@ async function addServices(swarm) {
     for (const [address, check] of [['192.0.2.10:8080', 'true'], ['192.0.2.11:8080', 'exit 7']]) {
         swarm.spawn(address, ['service', 'register', 'shop', address, '--foreground', '--check', check]);
     }
-    const laptops = [['annas-laptop', 0.05, {}], ['bens-laptop', 2, { hold: { count: 1500 }, conflict: { count: 1 } }],
-        ['kitchen', 300, {}]];
+    const hold = { count: 1500, examples: [['letters/bank.txt', 'it is missing here']] };
+    const conflict = { count: 1, examples: [['budget.conflict-bens-laptop-81190853.csv', '']] };
+    const laptops = [['annas-laptop', 0.05, {}], ['bens-laptop', 2, { hold, conflict }], ['kitchen', 300, {}]];
     for (const [index, [machine, hours, problems]] of laptops.entries()) {
         const time = Date.now() - hours * 3_600_000;
-        const summary = { format: 1, machine, directory: 'Family', last_sync_ms: time, problems };
+        const times = { last_sync_ms: time, last_success_ms: time };
+        const summary = { format: 1, ...times, machine, directory: 'Family', problems };
         await swarm.shoal(['kv', 'put', 'docs/family/.shoal-sync', `5f1c09e2a7b3d40${index}`, JSON.stringify(summary)]);
     }
     fs.writeFileSync(swarm.path('list'), 'IMG_0412\nIMG_0413\nbroken\n');
@@ -187,10 +192,19 @@ async function capture(page, state, views) {
     }
 }
 
+/** The nodes pretend to have their own hosts, but notice that they share a machine. */
+async function dropMachineNote(route) {
+    const json = await (await route.fetch()).json();
+    const { verdict } = json.status;
+    verdict.reasons = verdict.reasons.filter(({ what }) => !what.includes('run on one machine'));
+    await route.fulfill({ json });
+}
+
 /** The picture ends below the charts, and must show nothing of the machine that took it. */
 async function captureForReadme(page, swarm) {
     const name = 'healthy-readme-wide-light';
     if (wanted(name)) {
+        await page.route('**/api/overview', dropMachineNote);
         await VIEWS.overview(page);
         await runTraffic(swarm);
         await verdictIs(page, 'Healthy');
@@ -199,6 +213,7 @@ async function captureForReadme(page, swarm) {
         const { y, height } = await page.locator('.charts').boundingBox();
         const clip = { x: 0, y: 0, width: WIDE.width, height: y + height + 15 };
         await page.screenshot({ path: path.join(folder, `${name}.png`), clip });
+        await page.unrouteAll({ behavior: 'wait' });
     }
 }
 

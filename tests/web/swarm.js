@@ -8,6 +8,8 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 
+import { BASE_PATH, configureNginx, isListening, makeCertificate } from './front.js';
+
 export const LIMIT_MS = process.env.SANITIZE ? 360_000 : 60_000;
 
 /** An agent changes the user of its jobs. */
@@ -77,8 +79,8 @@ export class Swarm {
     }
 
     /** Runs a command through alpha, and returns its output: trimmed text, or with `raw` the bytes. */
-    async shoal(args, { input, raw } = {}) {
-        const options = { env: this.#env, encoding: 'buffer', maxBuffer: 1 << 26, timeout: LIMIT_MS };
+    async shoal(args, { input, raw, cwd } = {}) {
+        const options = { env: this.#env, cwd, encoding: 'buffer', maxBuffer: 1 << 26, timeout: LIMIT_MS };
         const running = promisify(execFile)(process.env.SHOAL, args, options);
         running.child.stdin.end(input);
         const { stdout } = await running;
@@ -96,9 +98,9 @@ export class Swarm {
     }
 
     /** Starts a command that keeps running. Its output goes to NAME.log. */
-    spawn(name, args) {
+    spawn(name, args, program = process.env.SHOAL) {
         const log = fs.openSync(this.path(`${name}.log`), 'w');
-        this.#processes.set(name, spawn(process.env.SHOAL, args, { env: this.#env, stdio: ['ignore', log, log] }));
+        this.#processes.set(name, spawn(program, args, { env: this.#env, stdio: ['ignore', log, log] }));
         fs.closeSync(log);
     }
 
@@ -123,9 +125,26 @@ export class Swarm {
             '--capacity', '2GiB', '--discovery', 'off', ...ticket ? ['--join', ticket] : []]);
     }
 
+    /** With $FRONT, it serves `https` itself, or is below a path of `nginx`, which outlasts its restarts. */
     async startDashboard() {
-        await this.#listen('web', ['web', ...assetOptions()]);
-        this.url = `http://127.0.0.1:${this.#ports.get('web')}`;
+        const front = process.env.FRONT ?? 'http';
+        const { cert, key } = front === 'http' ? {} : makeCertificate(this.work);
+        const options = { http: [], https: ['--cert', cert, '--key', key], nginx: ['--base-path', BASE_PATH] }[front];
+        await this.#listen('web', ['web', ...assetOptions(), ...options]);
+        if (front !== 'nginx') {
+            this.url = `${front}://127.0.0.1:${this.#ports.get('web')}`;
+        } else if (!this.url) {
+            const { args, port } = await configureNginx(this.work, this.#ports.get('web'));
+            this.spawn('nginx', args, 'nginx');
+            await waitFor('nginx', () => isListening(port));
+            this.url = `https://127.0.0.1:${port}${BASE_PATH}`;
+        }
+    }
+
+    /** Starts an S3 gateway, and returns its address. */
+    async startGateway() {
+        await this.#listen('s3', ['s3']);
+        return `http://127.0.0.1:${this.#ports.get('s3')}`;
     }
 
     async startAgent(name) {
@@ -156,14 +175,14 @@ export class Swarm {
     }
 
     /** Starts a second dashboard below a path, and returns its address. */
-    async startDashboardBelow(base) {
-        await this.#listen('below', ['web', ...assetOptions(), '--base-path', base]);
+    async startDashboardBelow(base, ...options) {
+        await this.#listen('below', ['web', ...assetOptions(), '--base-path', base, ...options]);
         return `http://127.0.0.1:${this.#ports.get('below')}${base}`;
     }
 
     /** Returns a login link for a remote client, or else for the owner of alpha. */
-    async loginLink(client) {
-        const output = await this.shoal(['web', 'login', '--url', this.url, ...client ? ['-s', client] : []]);
-        return /http:\S+/.exec(output)[0];
+    async loginLink(client, url = this.url) {
+        const output = await this.shoal(['web', 'login', '--url', url, ...client ? ['-s', client] : []]);
+        return /https?:\S+/.exec(output)[0];
     }
 }

@@ -6,125 +6,27 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
 
+import { endOfLoginTests, offerTests, presentStateTests, rightsTests, shareStateTests } from './access_tests.js';
 import {
-    NARROW, WIDE, accessibilityFaults, button, dialog, launchBrowser, logIn, openPage, overflowPx, row, verdictIs,
+    NARROW, WIDE, accessibilityFaults, button, dialog, fetchAsStranger, logIn, openPage, overflowPx, row, verdictIs,
     visit,
 } from './browser.js';
 import {
     changeKeyRights, confirmLastingChanges, createPublicBucket, findNoControlsAsWriter, removeBucket,
 } from './bucket_steps.js';
+import {
+    ARCS, MARKUP, NEEDS_AGENT, PAGES, SHORT_MARKUP, actOnSelection, browser, choose, closeFixture, confirm, downloaded,
+    loginShows, manage, member, names, openFixture, page, secret, select, shownNames, showsAsText, stored, submitLogin,
+    swarm, uploadsEndWith, writeTree,
+} from './fixture.js';
 import { NODES, pretendLargeSwarm } from './large_swarm.js';
 import { pdfFile, videoFile, wavFile } from './media.js';
-import { CAN_RUN_AGENTS, Swarm, waitFor } from './swarm.js';
-
-const ARCS = 16;
-/** It has no blank, slash or equals sign, so it is also valid as a node's name. */
-const SHORT_MARKUP = '<script>alert(1)<b>';
-const MARKUP = '<img src=x onerror=alert(1)><script>alert(2)</script>&amp;';
-const PAGES = ['overview', 'nodes', 'files', 'files?path=docs/', 'files?path=docs/&removed=1', 'coordination',
-    'coordination?view=locks', 'coordination?view=queues', 'coordination?view=services', 'jobs', 'files?shares=1',
-    'coordination?space=app/settings', 'coordination?view=queues&failed=mail', 'jobs?job=nightly&pool=idle', 'sync'];
-
-const NEEDS_AGENT = { skip: !CAN_RUN_AGENTS && 'an agent needs root' };
-
-const swarm = new Swarm();
-let browser;
-let page;
-
-function writeTree(root, files) {
-    for (const [name, content] of Object.entries(files)) {
-        fs.mkdirSync(path.dirname(swarm.path(root, name)), { recursive: true });
-        fs.writeFileSync(swarm.path(root, name), content);
-    }
-    return swarm.path(root);
-}
-
-function stored(name) {
-    return swarm.shoal(['cat', name], { raw: true });
-}
-
-async function names(prefix) {
-    return (await swarm.json(['ls', '-r', prefix]).catch(() => [])).map(file => file.name);
-}
-
-async function choose(label, files) {
-    const [chooser] = await Promise.all([page.waitForEvent('filechooser'), button(page, label).click()]);
-    await chooser.setFiles(files);
-}
-
-async function uploadsEndWith(title) {
-    await page.getByRole('heading', { name: title, exact: true }).waitFor();
-    await button(page.locator('#uploads'), 'Close').click();
-}
-
-async function confirm(label) {
-    await button(dialog(page), label).click();
-    await dialog(page).waitFor({ state: 'detached' });
-}
-
-async function select(...entries) {
-    for (const name of entries) {
-        await page.getByLabel(`Select ${name}`, { exact: true }).check();
-    }
-}
-
-/** Fills the only field of a dialog of the selection, and confirms it. */
-async function actOnSelection(label, text) {
-    await button(page.locator('.selection'), label).click();
-    await dialog(page).getByRole('textbox').fill(text);
-    await confirm(label);
-}
-
-function shownNames() {
-    return page.locator('tbody .entry').allInnerTexts();
-}
-
-async function downloaded(link) {
-    const [download] = await Promise.all([page.waitForEvent('download'), link.click()]);
-    return { name: download.suggestedFilename(), path: await download.path() };
-}
-
-function loginShows(scope) {
-    return verdictIs(scope, 'Log in to Shoal');
-}
-
-async function submitLogin(scope, title, fields) {
-    const form = scope.getByRole('form', { name: title });
-    for (const [label, text] of Object.entries(fields)) {
-        await form.getByLabel(label).fill(text);
-    }
-    await button(form, 'Log in').click();
-}
-
-function secret(label) {
-    return dialog(page).getByRole('group', { name: label, exact: true }).innerText();
-}
-
-/** The text is on the page literally, and nothing in it has become an element. */
-async function showsAsText(scope, text) {
-    await scope.getByText(text).first().waitFor();
-    assert.equal(await page.locator('body script, body img[src="x"], main b:empty').count(), 0);
-}
-
-async function member(name) {
-    return (await swarm.json(['status', '--all'])).members.find(member => member.name === name);
-}
-
-async function manage(name, action) {
-    await button(page, `Manage ${name}`).click();
-    await button(dialog(page), action).click();
-    await page.locator('.dry-run:not(.idle)').waitFor();
-}
+import { jobProblemTests, keyboardTests, outageTests, syncTests, wordingTests } from './problem_tests.js';
+import { erasureTests, lossTests, nameTests } from './recovery_tests.js';
+import { waitFor } from './swarm.js';
 
 function ringShows(summary) {
     return page.getByRole('img', { name: `${ARCS} arcs: ${summary}` }).waitFor();
-}
-
-function suite(name, define) {
-    describe(name, () => {
-        afterEach(() => assert.deepEqual(page.problems.splice(0), []));
-        define();
-    });
 }
 
 function loginTests() {
@@ -242,13 +144,13 @@ function shareTests() {
         await button(page, 'Share').click();
         await button(page, 'Create link').click();
         const link = await secret('Link');
-        assert.equal(await (await fetch(link)).text(), 'odd name');
+        assert.equal((await fetchAsStranger(link)).text, 'odd name');
         await dialog(page).getByText('127.0.0.1 is a loopback address').waitFor();
         await visit(page, 'files?shares=1');
         await page.getByRole('button', { name: 'Revoke docs/project/sub/' }).click();
         await confirm('Revoke');
         await page.getByText('There are no share links').waitFor();
-        assert.equal((await fetch(link)).status, 401);
+        assert.equal((await fetchAsStranger(link)).status, 401);
     });
 }
 
@@ -333,6 +235,7 @@ function moveTests() {
             await dialog(page).locator('.failure', { hasText: failure }).waitFor();
             await confirm('Cancel');
         }
+        await swarm.shoal(['bucket', 'create', 'other']);
         await actOnSelection('Move', 's3://other/');
         await row(page, 'z').waitFor({ state: 'detached' });
         assert.deepEqual(await files('other/'), ['other/b', 'other/z/f']);
@@ -906,20 +809,44 @@ function membershipTests() {
     });
 }
 
+function nodeLossTests() {
+    test('an upload outlasts the death of a node, which stays down for the following suites', async () => {
+        const files = Object.fromEntries(Array.from({ length: 12 }, (_, n) => [`${n}`, randomBytes(500_000)]));
+        await swarm.shoal(['bucket', 'create', 'outlast']);
+        await visit(page, 'files?path=outlast/');
+        const begun = page.waitForResponse('**/api/content?*');
+        await choose('Upload folder', writeTree('outlast', files));
+        await begun;
+        await swarm.stop('gamma', 'SIGKILL');
+        await uploadsEndWith('Uploaded 12 files');
+        for (const [name, content] of Object.entries(files)) {
+            assert.ok(content.equals(await stored(`outlast/outlast/${name}`)), name);
+        }
+    });
+}
+
+function nodeReturnTests() {
+    test('the dead node returns', async () => {
+        await swarm.startNode('gamma');
+        await swarm.awaitHealthy();
+    });
+}
+
+function suite(name, define, applies = true) {
+    if (applies && new RegExp(process.env.SUITES ?? '').test(name)) {
+        describe(name, () => {
+            afterEach(() => assert.deepEqual(page.problems.splice(0), []));
+            define();
+        });
+    }
+}
+
 describe('the dashboard', () => {
-    before(async () => {
-        await swarm.open(['--arcs', `${ARCS}`]);
-        await swarm.shoal(['job', 'key']);
-        await swarm.shoal(['job', 'add', '--pool', 'idle', 'nightly', '--cron', '@daily', '--', 'true']);
-        await swarm.startDashboard();
-        browser = await launchBrowser();
-        page = await logIn(browser, await swarm.loginLink());
-    });
-    after(async () => {
-        await browser?.close();
-        await swarm.close();
-    });
+    const losesNode = Boolean(process.env.LOSE_NODE);
+    before(openFixture);
+    after(closeFixture);
     suite('login', loginTests);
+    suite('loss of a node', nodeLossTests, losesNode);
     suite('transfers', transferTests);
     suite('share links', shareTests);
     suite('interrupted uploads', interruptionTests);
@@ -932,7 +859,21 @@ describe('the dashboard', () => {
     suite('coordination', coordinationTests);
     suite('actions', actionTests);
     suite('access', accessTests);
+    suite('end of a session', endOfLoginTests);
+    suite('present state', presentStateTests);
+    suite('rights', rightsTests);
+    suite('dead links', shareStateTests);
+    suite('offers', offerTests);
+    suite('erasure', erasureTests);
+    suite('losses', lossTests);
+    suite('new names', nameTests);
+    suite('sync', syncTests);
+    suite('job problems', jobProblemTests);
+    suite('wording', wordingTests);
+    suite('return of a node', nodeReturnTests, losesNode);
     suite('layout', layoutTests);
+    suite('keyboard', keyboardTests);
     suite('health', healthTests);
     suite('membership', membershipTests);
+    suite('outages', outageTests);
 });
