@@ -92,7 +92,7 @@ for gone in old new; do
     agree_on_names
     shows "an edit of a renamed file needs attention" b '.examples == [{problem: "rename", path: "old", detail: "new"}]'
     holds "also for the operator" has_machines 'any(.directory == "b" and .problems.rename == 1)'
-    expect 0 "whose record names no file of another problem" [ -z "$(shoal 1 kv ls docs/family/.shoal-sync | grep -w new)" ]
+    expect 0 "whose record names no file of another problem" [ -z "$(shoal 1 kv ls --json docs/family/.shoal-sync | grep -w new)" ]
     mv "b/$gone" kept
     shows "until the $gone path is gone" b '.needs_attention | not'
     agree_on_names
