@@ -1,4 +1,4 @@
-/** Explains for how long a bucket keeps replaced and removed files; see "Retention" in cli/manual/files.md. */
+/** Explains for how long a bucket keeps replaced and removed files; see "Retention" in cli/manual/buckets.md. */
 import { count, duration } from '../lib/format.js';
 
 /** @import { Bucket, Session, StoredFile } from '../lib/types.js' */
