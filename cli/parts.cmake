@@ -115,7 +115,7 @@ else()
   set(linux_commands serve setup lock semaphore elect barrier queue service reclaim rescue import)
   shoal_refuse("${needs_linux}" ${linux_commands})
   list(JOIN linux_commands "|" names)
-  file(GLOB linux_sources cli/proc/*.c cli/cmd/serve/*.c cli/jobs/*.c cli/daemon/setup*.c cli/daemon/import*.c
+  file(GLOB linux_sources cli/proc/*.c cli/cmd/serve/*.c cli/jobs/*.c cli/jobs/*/*.c cli/daemon/setup*.c cli/daemon/import*.c
        cli/recovery/rescue*.c cli/recovery/reclaim/*.c cli/coord/lock_*.c cli/coord/health_check.c cli/coord/registration.c
        cli/coord/service_record.c cli/sync/watch/follow_directory.c cli/tree/disk/piped_input.c)
   # The dashboard shows jobs, and put takes a fence.
@@ -126,14 +126,15 @@ endif()
 
 set(http_needs MICROHTTPD GNUTLS)
 set(s3_needs ${http_needs} EXPAT CURL)
+set(jobs_sources jobs/*.c jobs/agent/*.c jobs/runner/*.c jobs/submit/*.c)
 set(s3_sources gateways/http/*.c gateways/stop/*.c gateways/s3/*.c gateways/s3/*/*.c curl/libcurl.c)
 
 shoal_part(MOUNT "the mount" LINUX_ONLY COMMANDS mount NEEDS FUSE SOURCES gateways/mount/*.c)
-shoal_part(JOBS "jobs" LINUX_ONLY COMMANDS run job agent SOURCES jobs/*.c)
+shoal_part(JOBS "jobs" LINUX_ONLY COMMANDS run job agent SOURCES ${jobs_sources})
 shoal_part(S3 "the S3 gateway" COMMANDS s3 key sse_key notifications serve NEEDS ${s3_needs}
            SOURCES ${s3_sources} cmd/serve/*.c)
 shoal_part(WEB "the dashboard" COMMANDS web share NEEDS ${s3_needs} ARCHIVE CHART_JS
-           SOURCES gateways/web/*.c ${s3_sources} jobs/*.c)
+           SOURCES gateways/web/*.c ${s3_sources} ${jobs_sources})
 shoal_part(ETCD "the etcd gateway" LINUX_ONLY COMMANDS etcd NEEDS ${http_needs} NGHTTP2 PROTOBUF_C PROTOC_C
            SOURCES gateways/etcd/*.c gateways/etcd/grpc/*.c gateways/http/*.c gateways/stop/*.c)
 shoal_part(DNS "the DNS gateway" LINUX_ONLY COMMANDS dns NEEDS ${http_needs} LDNS SOURCES gateways/dns/*.c gateways/http/*.c)

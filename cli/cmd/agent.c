@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/jobs/agent.h"
-#include "cli/jobs/agent_admin.h"
-#include "cli/jobs/runner.h"
+#include "cli/jobs/agent/agent.h"
+#include "cli/jobs/agent/agent_admin.h"
+#include "cli/jobs/runner/runner.h"
 #include "cli/term/connect.h"
 #include "cli/term/options.h"
 #include "cli/term/parse.h"

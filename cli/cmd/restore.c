@@ -10,7 +10,7 @@
 #include "cli/backup/maintain.h"
 #include "cli/backup/selection.h"
 #include "cli/gateways/etcd/hidden_keys.h"
-#include "cli/jobs/job_print.h"
+#include "cli/jobs/submit/job_print.h"
 #include "cli/recovery/lost_check.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"

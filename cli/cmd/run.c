@@ -6,11 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/jobs/item_log.h"
-#include "cli/jobs/job_print.h"
-#include "cli/jobs/run_monitor.h"
-#include "cli/jobs/submit_files.h"
-#include "cli/jobs/submit_key.h"
+#include "cli/jobs/submit/item_log.h"
+#include "cli/jobs/submit/job_print.h"
+#include "cli/jobs/submit/run_monitor.h"
+#include "cli/jobs/submit/submit_files.h"
+#include "cli/jobs/submit/submit_key.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"

@@ -3,7 +3,23 @@
 # The subfolders of these only group files by subject, and count as their parent.
 function folder_of(path) {
     if (match(path, /^(node\/store|node\/system|node\/machine|node\/groups|node\/swarm|cli\/gateways\/s3|cli\/recovery|tests\/unit)\//)) return substr(path, 1, RLENGTH - 1)
+    if (room_of(path) in rank) return parent[room_of(path)]
     return sub(/\/[^\/]*$/, "", path) ? path : "."
+}
+
+function room_of(path) {
+    sub(/\/[^\/]*$/, "", path)
+    return path
+}
+
+# Subfolders that count as their parent, of which each may include only the earlier ones. "." is the parent itself.
+function rooms(folder, names,   list, count, i, room) {
+    count = split(names, list)
+    for (i = 1; i <= count; i++) {
+        room = list[i] == "." ? folder : folder "/" list[i]
+        rank[room] = i
+        parent[room] = folder
+    }
 }
 
 function allow(folder, below,   list, count, i, inner) {
@@ -80,6 +96,7 @@ BEGIN {
     allow("cli/coord", "cli/term cli/proc cli/curl")
     allow("cli/backup", "cli/tree/copy")
     allow("cli/jobs", "cli/tree/copy cli/coord")
+    rooms("cli/jobs", ". submit runner agent")
     allow("cli/gateways/http", "node/base node/text")
     allow("cli/sync", "cli/tree/copy")
     allow("cli/sync/twoway", "cli/sync cli/status")
@@ -199,6 +216,9 @@ $1 == "file" {
         ; # the public headers are installed side by side
     else if (!(name in exists))
         print path ":" line ": \"" name "\" is no file of this project, named from the top of the tree"
+    else if (below == folder && room_of(path) in rank && rank[room_of(name)] > rank[room_of(path)] &&
+             !index(exceptions[path], " " name " "))
+        print path ":" line ": " room_of(path) " may not include \"" name "\""
     else if (below == folder || (tests && below ~ ("^" folder "/")))
         ; # a neighbour, or test data beside its test
     else if ((name ~ /^cli\/lib\/shoal(_[a-z0-9]+)?\.h$/ && index(" " commands " ", " " folder " ")) || index(exceptions[path], " " name " "))

@@ -1,9 +1,9 @@
 /* The routes of pools, agents, jobs, and their items and logs. */
-#include "cli/jobs/agent_admin.h"
-#include "cli/jobs/job_print.h"
+#include "cli/jobs/agent/agent_admin.h"
+#include "cli/jobs/submit/job_print.h"
 #include "cli/jobs/log_format.h"
 #include "cli/jobs/log_reader.h"
-#include "cli/jobs/task_list.h"
+#include "cli/jobs/submit/task_list.h"
 #include "cli/term/parse.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/space_walk.h"

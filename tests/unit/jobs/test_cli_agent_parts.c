@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "cli/jobs/log_format.h"
-#include "cli/jobs/log_spool.h"
-#include "cli/jobs/marks.h"
+#include "cli/jobs/runner/log_spool.h"
+#include "cli/jobs/agent/marks.h"
 #include "cli/jobs/settings.h"
 #include "cli/jobs/stdin_stream.h"
 #include "cli/jobs/trust.h"

@@ -1,8 +1,9 @@
-/* Which attempts 'shoal run --each' prints for a sequence of views. This file replaces cli/jobs/follow_logs.c. */
+/* Which attempts 'shoal run --each' prints for a sequence of views. This file replaces cli/jobs/submit/follow_logs.c.
+ */
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/jobs/run_batch.h"
+#include "cli/jobs/submit/run_batch.h"
 #include "crypto/count_of.h"
 #include "tests/unit/test.h"
 

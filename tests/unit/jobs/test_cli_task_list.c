@@ -5,8 +5,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "cli/jobs/task_list.h"
-#include "cli/jobs/time_zone.h"
+#include "cli/jobs/submit/task_list.h"
+#include "cli/jobs/submit/time_zone.h"
 #include "crypto/count_of.h"
 #include "node/wire/cron.h"
 #include "tests/unit/test.h"
