@@ -152,7 +152,7 @@ shoal_library(shoal_system node/system shoal_crypto PkgConfig::BSD)
 include(node/system/forms.cmake)
 shoal_library(shoal_text node/text shoal_base shoal_system)
 shoal_library(shoal_verdict node/verdict shoal_wire)
-shoal_library(shoal_client cli/lib/core shoal_verdict)
+shoal_library(shoal_client cli/lib/core/** shoal_verdict)
 shoal_library(shoal_jobs cli/jobs/scheduler shoal_client)
 shoal_library(shoal_mount cli/lib/mount shoal_client)
 # The rules for local trees that the commands and libshoal share.

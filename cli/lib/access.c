@@ -5,8 +5,8 @@
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/call.h"
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/link/call.h"
+#include "cli/lib/core/link/remote.h"
 
 #define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
 #define TOO_LONG "too long: the limits are 255 bytes for a prefix, and 1 KiB for all"

@@ -5,7 +5,7 @@
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 
 _Static_assert(SHOAL_REPLICAS_MAX == PLACEMENT_REPLICAS_MAX && SHOAL_MAINTENANCE_MAX_MS == MEMBER_AWAY_MAX_MS,
                "the public limits are those of the protocol");

@@ -5,8 +5,8 @@
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/attestation.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/call.h"
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/link/call.h"
+#include "cli/lib/core/link/remote.h"
 #include "node/system/system.h"
 
 #define CLOCK_SLACK_MS 600000

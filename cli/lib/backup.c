@@ -5,7 +5,7 @@
 
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 
 struct lib_fences {
     struct shoal_op op;

@@ -1,7 +1,7 @@
 /* Lists the chunks of a file, from a path through its tree of chunk lists (node/wire/file_layout.h). */
 #include <string.h>
 
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_storage.h"
 #include "crypto/errors.h"

@@ -11,7 +11,7 @@
 #include <limits.h>
 
 #include "cli/lib/shoal.h"
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/link/remote.h"
 
 #define CREDENTIALS_TEXT_SIZE ((size_t)24 * 1024)
 #define LOGIN_DIR_SIZE (PATH_MAX - 128)

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/lib/core/keyring.h"
+#include "cli/lib/core/files/keyring.h"
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/files_internal.h"
 #include "cli/lib/shoal_encryption.h"

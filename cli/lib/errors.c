@@ -5,7 +5,7 @@
 
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "node/system/libc.h"
 
 #define SAME_ERROR(name) ((int)SHOAL_ERR_##name == (int)ERR_##name)

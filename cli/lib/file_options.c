@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/lib/core/content.h"
+#include "cli/lib/core/files/content.h"
 #include "cli/lib/files_internal.h"
 #include "crypto/errors.h"
 #include "node/base/codec.h"

@@ -3,7 +3,7 @@
 #define SHOAL_LIB_FILES_INTERNAL_H
 
 #include "cli/lib/internal.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 
 extern const struct client_hasher lib_threaded_hasher, lib_serial_hasher;
 extern const struct client_worker lib_threaded_worker;

@@ -1,5 +1,5 @@
 /* The operations of shoal_fs.h, over cli/lib/mount. */
-#include "cli/lib/core/keyring.h"
+#include "cli/lib/core/files/keyring.h"
 #include "cli/lib/internal.h"
 #include "cli/lib/mount/mount.h"
 #include "crypto/errors.h"

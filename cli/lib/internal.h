@@ -8,7 +8,7 @@
 #include <pthread.h>
 
 #include "cli/lib/shoal.h"
-#include "cli/lib/core/op.h"
+#include "cli/lib/core/link/op.h"
 #include "node/system/poller.h"
 
 #define LIB_RECEIVE_SIZE ((size_t)64 * 1024)

@@ -4,7 +4,7 @@
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "cli/lib/core/watch.h"
+#include "cli/lib/core/spaces/watch.h"
 
 _Static_assert(SHOAL_SPACE_NAME_MAX == SPACE_NAME_MAX && SHOAL_KEY_MAX == SPACE_KEY_MAX &&
                    SHOAL_VALUE_MAX == SPACE_VALUE_MAX && SHOAL_TXN_READ_MAX == SPACE_READ_BYTES_MAX &&

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/link/remote.h"
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_tree.h"
 #include "cli/tree/disk/node_guard.h"

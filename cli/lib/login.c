@@ -8,7 +8,7 @@
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "node/system/entropy.h"
 
 #define DEFAULT_LOGIN "default"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/lib/core/keyring.h"
+#include "cli/lib/core/files/keyring.h"
 #include "cli/lib/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

@@ -3,7 +3,7 @@
 
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/queue.h"
+#include "cli/lib/core/spaces/queue.h"
 
 #define TRIES_DEFAULT 5
 

@@ -1,5 +1,5 @@
 /* The functions of shoal_gateway.h for the restart of a node. */
-#include "cli/lib/core/stop_watch.h"
+#include "cli/lib/core/link/stop_watch.h"
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_gateway.h"
 

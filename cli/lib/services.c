@@ -3,7 +3,7 @@
 
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/registry.h"
+#include "cli/lib/core/spaces/registry.h"
 #include "crypto/minmax.h"
 
 #define DEFAULT_INFO "{\"state\":\"passing\",\"weight\":1,\"tags\":[]}"

@@ -1,5 +1,5 @@
 /* Counters, and spaces as a whole. */
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "cli/lib/shoal_gateway.h"
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"

@@ -3,7 +3,7 @@
 #define SHOAL_LIB_SPACES_INTERNAL_H
 
 #include "cli/lib/internal.h"
-#include "cli/lib/core/lock.h"
+#include "cli/lib/core/spaces/lock.h"
 
 /* ---- key_rows.c ---- */
 

@@ -5,7 +5,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/admin.h"
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 
 _Static_assert(SHOAL_LATENCY_BUCKETS == TELEMETRY_LATENCY_BUCKETS, "the public buckets are those of the protocol");
 

@@ -4,7 +4,7 @@
 
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/commit.h"
+#include "cli/lib/core/spaces/commit.h"
 
 _Static_assert(SHOAL_TXN_STEPS_MAX == SPACE_STEPS_MAX, "the public limit of steps");
 _Static_assert(SHOAL_TXN_STEPS_MAX == CLIENT_PARTS_MAX, "is also that of files and spaces");

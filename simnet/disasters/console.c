@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/lib/core/admin.h"
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "simnet/disasters/internal.h"

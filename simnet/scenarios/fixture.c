@@ -1,4 +1,4 @@
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "simnet/scenarios/fixture.h"
 
 #include <inttypes.h>

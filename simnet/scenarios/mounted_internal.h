@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "cli/lib/mount/mount.h"
 #include "crypto/check.h"
 #include "simnet/scenarios/fixture.h"

@@ -5,8 +5,8 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
-#include "cli/lib/core/registry.h"
+#include "cli/lib/core/files/files.h"
+#include "cli/lib/core/spaces/registry.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "crypto/check.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "node/files/files.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"

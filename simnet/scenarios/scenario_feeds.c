@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/driver.h"

@@ -1,8 +1,8 @@
 /* The data that jobs read and write: replaced inputs, colliding outputs, and owners that lose their rights. */
 #include <inttypes.h>
 
-#include "cli/lib/core/files.h"
-#include "cli/lib/core/spaces.h"
+#include "cli/lib/core/files/files.h"
+#include "cli/lib/core/spaces/spaces.h"
 #include "crypto/errors.h"
 #include "simnet/scenarios/job_fixture.h"
 #include "simnet/scenarios/remote_internal.h"

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "crypto/check.h"
-#include "cli/lib/core/files.h"
-#include "cli/lib/core/spaces.h"
+#include "cli/lib/core/files/files.h"
+#include "cli/lib/core/spaces/spaces.h"
 #include "cli/jobs/scheduler/placement.h"
 #include "simnet/scenarios/job_fixture.h"
 #include "simnet/scenarios/scenarios.h"

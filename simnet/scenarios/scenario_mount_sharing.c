@@ -1,5 +1,5 @@
 /* Situations in which a mount could lose or hide data without an error. */
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "simnet/scenarios/mounted_internal.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "node/base/s3_record.h"
 #include "node/groups/requests/dates.h"
 #include "simnet/scenarios/fixture.h"

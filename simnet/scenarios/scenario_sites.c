@@ -1,7 +1,7 @@
 /* Six nodes at three sites that are 30 ms apart. Hosts 1 and 2 share a site, and so on. */
 #include <inttypes.h>
 
-#include "cli/lib/core/lock.h"
+#include "cli/lib/core/spaces/lock.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/lib/core/files.h"
-#include "cli/lib/core/lock.h"
-#include "cli/lib/core/registry.h"
-#include "cli/lib/core/remote.h"
-#include "cli/lib/core/stop_watch.h"
+#include "cli/lib/core/files/files.h"
+#include "cli/lib/core/spaces/lock.h"
+#include "cli/lib/core/spaces/registry.h"
+#include "cli/lib/core/link/remote.h"
+#include "cli/lib/core/link/stop_watch.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"

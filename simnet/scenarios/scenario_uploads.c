@@ -8,7 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"

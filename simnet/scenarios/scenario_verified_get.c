@@ -7,7 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "node/chunks/inspect.h"
 #include "node/store/chunk_files/chunks.h"
 #include "node/store/store.h"

@@ -7,7 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "simnet/world/driver.h"
 
 #define AGENTS_STREAM ((uint64_t)21 << 48)

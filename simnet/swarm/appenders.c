@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "cli/lib/mount/mount.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"

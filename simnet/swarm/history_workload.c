@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cli/lib/core/watch.h"
+#include "cli/lib/core/spaces/watch.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/registry.h"
+#include "cli/lib/core/spaces/registry.h"
 #include "simnet/swarm/space_load.h"
 
 #define NAME "instances"

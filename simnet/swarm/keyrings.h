@@ -2,7 +2,7 @@
 #ifndef SHOAL_SIM_KEYRINGS_H
 #define SHOAL_SIM_KEYRINGS_H
 
-#include "cli/lib/core/keyring.h"
+#include "cli/lib/core/files/keyring.h"
 
 #define KEYRINGS_BUCKET "shifting"
 #define KEYRINGS_KEYS 2

@@ -7,7 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/watch.h"
+#include "cli/lib/core/spaces/watch.h"
 #include "simnet/swarm/space_load.h"
 
 #define SPACE "tenants/keys"

@@ -6,7 +6,7 @@
 
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/lock.h"
+#include "cli/lib/core/spaces/lock.h"
 #include "simnet/swarm/space_load.h"
 
 #define LOCKERS_MAX 5

@@ -1,7 +1,7 @@
 /* Programs that write, read and lock the files that are never removed; see mounts.h. */
 #include <string.h>
 
-#include "cli/lib/core/keyring.h"
+#include "cli/lib/core/files/keyring.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "node/base/buf.h"

@@ -5,7 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "simnet/swarm/space_load.h"
 #include "simnet/swarm/storage.h"
 

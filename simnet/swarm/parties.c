@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/lock.h"
+#include "cli/lib/core/spaces/lock.h"
 #include "simnet/swarm/space_load.h"
 
 #define PARTIES_MAX 5

@@ -5,7 +5,7 @@
 
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/queue.h"
+#include "cli/lib/core/spaces/queue.h"
 #include "simnet/swarm/space_load.h"
 
 #define NAME "couriers"

@@ -7,7 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "simnet/swarm/space_load.h"
 #include "simnet/world/content.h"
 #include "simnet/world/misreads.h"

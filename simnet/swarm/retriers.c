@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "crypto/check.h"
-#include "cli/lib/core/spaces.h"
+#include "cli/lib/core/spaces/spaces.h"
 #include "simnet/swarm/space_load.h"
 
 #define SPACE "retriers/keys"

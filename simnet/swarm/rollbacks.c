@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "cli/lib/mount/mount.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/lib/core/files.h"
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/files/files.h"
+#include "cli/lib/core/link/remote.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "simnet/swarm/agents.h"

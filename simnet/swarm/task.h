@@ -6,7 +6,7 @@
 #ifndef SHOAL_SIM_TASK_H
 #define SHOAL_SIM_TASK_H
 
-#include "cli/lib/core/keyring.h"
+#include "cli/lib/core/files/keyring.h"
 #include "simnet/swarm/swarm.h"
 
 #define TASK_PROCESSES 5 /* The last one runs only the unreliable tasks. */

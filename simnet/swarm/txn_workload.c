@@ -4,7 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/commit.h"
+#include "cli/lib/core/spaces/commit.h"
 #include "simnet/swarm/space_load.h"
 
 #define TXN_CLIENTS_MAX 4

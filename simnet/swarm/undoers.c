@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "simnet/swarm/space_load.h"
 #include "simnet/world/content.h"
 

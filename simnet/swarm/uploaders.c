@@ -8,7 +8,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "node/wire/pieces.h"
 #include "simnet/swarm/space_load.h"
 #include "simnet/world/content.h"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_SIM_DRIVER_H
 #define SHOAL_SIM_DRIVER_H
 
-#include "cli/lib/core/op.h"
+#include "cli/lib/core/link/op.h"
 #include "simnet/world/sim.h"
 
 struct sim_driver;

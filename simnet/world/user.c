@@ -8,7 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
 

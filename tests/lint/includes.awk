@@ -76,6 +76,8 @@ BEGIN {
     allow("node/text", "node/base node/system")
     allow("node/datadir", "node/runtime node/text")
     allow("cli/lib/core", "node/verdict")
+    rooms("cli/lib/core", "link files encryption spaces .")
+    except("cli/lib/core/link/call.c", "cli/lib/core/files/keyring.h")
     allow("cli/jobs/scheduler", "cli/lib/core")
     allow("cli/lib/mount", "cli/lib/core")
     allow("cli/lib", "cli/jobs/scheduler cli/lib/mount node/text")

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
 

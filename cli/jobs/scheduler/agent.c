@@ -3,7 +3,7 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "cli/lib/core/lease.h"
+#include "cli/lib/core/spaces/lease.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "crypto/minmax.h"
 

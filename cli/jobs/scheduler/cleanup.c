@@ -4,7 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "cli/jobs/scheduler/txn_internal.h"
 
 #define REMOVALS_MAX 16    /* in progress at a time */

@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "cli/jobs/scheduler/txn_internal.h"
-#include "cli/lib/core/call.h"
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/link/call.h"
+#include "cli/lib/core/link/remote.h"
 #include "crypto/errors.h"
 #include "node/base/job_grant.h"
 

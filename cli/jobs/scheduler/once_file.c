@@ -1,6 +1,6 @@
 /* A file that is written once. Of several writers, and of the retries of one, all end with the first content. */
 #include "cli/jobs/scheduler/txn_internal.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "cli/jobs/scheduler/txn_internal.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "crypto/errors.h"
 
 #define CLAIM_NAME_BYTES 16

@@ -4,7 +4,7 @@
  * A response decides only the jobs that the view showed when the request was sent, because a later job may rely on
  * later rights. While there is no response, attempts continue. */
 #include "cli/jobs/scheduler/agent_internal.h"
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "crypto/errors.h"
 
 #define CONFIRMED_MS 4500 /* from the sending of a request; nodes trust a client's record equally long */

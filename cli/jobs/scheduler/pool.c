@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/watch.h"
+#include "cli/lib/core/spaces/watch.h"
 
 #define TASK_DIGITS 12
 

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "cli/lib/core/op.h"
+#include "cli/lib/core/link/op.h"
 #include "node/wire/job_owner.h"
 #include "node/wire/job_request.h"
 #include "cli/jobs/scheduler/table.h"

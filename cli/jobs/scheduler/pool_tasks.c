@@ -2,7 +2,7 @@
  * The agents take turns in the order of a hash, and conditions on the job's progress make a second try harmless. */
 #include <inttypes.h>
 
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
 #include "crypto/minmax.h"

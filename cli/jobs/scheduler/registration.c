@@ -1,6 +1,6 @@
 /* An agent's key and its lease. The lease outlasts an outage of the swarm, but is certain only until the deadline. */
 #include "crypto/errors.h"
-#include "cli/lib/core/lease.h"
+#include "cli/lib/core/spaces/lease.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "crypto/minmax.h"
 

@@ -6,7 +6,7 @@
 #include "crypto/errors.h"
 #include "node/base/backoff.h"
 #include "node/base/name_escape.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 
 #define QUICK_FAILURE_MS 10000 /* an instance that ends sooner has failed quickly */

@@ -4,7 +4,7 @@
  *   the CLIENT ──▶ the SPACES ──▶ for each pool, its JOBS in the order of their names */
 #include "cli/jobs/scheduler/control.h"
 #include "cli/jobs/scheduler/txn_internal.h"
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/link/remote.h"
 #include "crypto/errors.h"
 #include "crypto/prefix.h"
 #include "node/base/job_grant.h"

@@ -11,7 +11,7 @@
 
 #include "cli/jobs/scheduler/control.h"
 #include "cli/jobs/scheduler/txn_internal.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "crypto/errors.h"
 
 #define RECORD_FORMAT 1 /* its first byte; the sorted entries follow */

@@ -5,7 +5,7 @@
  *      └────────────────────────── another submitter was faster ────────────────────┘ */
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/lease.h"
+#include "cli/lib/core/spaces/lease.h"
 #include "cli/jobs/scheduler/control.h"
 #include "cli/jobs/scheduler/placement.h"
 #include "cli/jobs/scheduler/txn_internal.h"

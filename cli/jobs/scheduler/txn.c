@@ -2,8 +2,8 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/admin.h"
-#include "cli/lib/core/files.h"
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/files/files.h"
+#include "cli/lib/core/link/remote.h"
 #include "cli/jobs/scheduler/txn_internal.h"
 
 #define FAILOVER_MS 3000

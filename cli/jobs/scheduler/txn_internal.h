@@ -3,7 +3,7 @@
 #ifndef SHOAL_JOBS_TXN_INTERNAL_H
 #define SHOAL_JOBS_TXN_INTERNAL_H
 
-#include "cli/lib/core/spaces.h"
+#include "cli/lib/core/spaces/spaces.h"
 #include "cli/jobs/scheduler/pool.h"
 #include "node/base/item_tag.h"
 

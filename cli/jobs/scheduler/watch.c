@@ -2,7 +2,7 @@
  *
  * A watch has one range of keys, and two watches would show an agent and its claims at different revisions. The view of
  * one job therefore lists two ranges at one revision, and then follows the whole space from there. */
-#include "cli/lib/core/watch.h"
+#include "cli/lib/core/spaces/watch.h"
 
 #include "cli/jobs/scheduler/pool.h"
 #include "crypto/errors.h"

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "crypto/check.h"
-#include "cli/lib/core/pager_internal.h"
-#include "cli/lib/core/remote.h"
+#include "cli/lib/core/link/pager_internal.h"
+#include "cli/lib/core/link/remote.h"
 
 struct access_list {
     struct client_op op;

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLIENT_ADMIN_H
 #define SHOAL_CLIENT_ADMIN_H
 
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/link/call.h"
 #include "node/verdict/verdict.h"
 
 struct client_status {

@@ -1,6 +1,6 @@
 /* A listing of the ring. */
 #include "cli/lib/core/admin.h"
-#include "cli/lib/core/pager_internal.h"
+#include "cli/lib/core/link/pager_internal.h"
 
 struct client_arcs_op {
     struct client_op op;

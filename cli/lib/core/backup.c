@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "cli/lib/core/pager_internal.h"
+#include "cli/lib/core/link/pager_internal.h"
 #include "node/wire/name.h"
 
 struct client_fences {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLIENT_BACKUP_H
 #define SHOAL_CLIENT_BACKUP_H
 
-#include "cli/lib/core/op.h"
+#include "cli/lib/core/link/op.h"
 
 /* Lists the fences of all names. A row is valid until the next call, which returns as client_pager_next. */
 struct client_op *client_fences(struct client *client, struct client_op *parent);

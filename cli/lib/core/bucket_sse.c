@@ -6,8 +6,8 @@
  * so just before the removal. An interrupted change leaves the default on. */
 #include <stdio.h>
 
-#include "cli/lib/core/files.h"
-#include "cli/lib/core/spaces.h"
+#include "cli/lib/core/files/files.h"
+#include "cli/lib/core/spaces/spaces.h"
 #include "crypto/errors.h"
 #include "node/base/s3_config.h"
 

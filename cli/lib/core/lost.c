@@ -3,7 +3,7 @@
 
 #include "crypto/errors.h"
 #include "cli/lib/core/admin.h"
-#include "cli/lib/core/pager_internal.h"
+#include "cli/lib/core/link/pager_internal.h"
 
 struct client_lost_op {
     struct client_op op;

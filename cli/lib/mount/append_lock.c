@@ -3,7 +3,7 @@
  * the batch continues without it.
  *
  *   FS_APPEND_LOCK ──▶ FS_FIRST_APPENDER until it is the first ──▶ the commit ──▶ FS_APPEND_UNLOCK */
-#include "cli/lib/core/lease.h"
+#include "cli/lib/core/spaces/lease.h"
 #include "cli/lib/mount/internal.h"
 #include "crypto/minmax.h"
 #include "node/base/backoff.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
-#include "cli/lib/core/content.h"
+#include "cli/lib/core/files/content.h"
 #include "cli/lib/mount/flat_internal.h"
 #include "crypto/count_of.h"
 #include "node/base/time_units.h"

@@ -5,7 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/files/files.h"
 #include "cli/lib/mount/flat_internal.h"
 #include "crypto/minmax.h"
 

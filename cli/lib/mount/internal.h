@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-#include "cli/lib/core/spaces.h"
+#include "cli/lib/core/spaces/spaces.h"
 #include "cli/lib/mount/mount.h"
 #include "node/wire/fs_patches.h"
 

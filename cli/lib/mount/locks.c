@@ -2,7 +2,7 @@
  * change of a lock first commits its writes. */
 #include <stdlib.h>
 
-#include "cli/lib/core/lease.h"
+#include "cli/lib/core/spaces/lease.h"
 #include "cli/lib/mount/internal.h"
 #include "crypto/minmax.h"
 #include "node/base/backoff.h"

@@ -3,7 +3,7 @@
 #ifndef SHOAL_MOUNT_H
 #define SHOAL_MOUNT_H
 
-#include "cli/lib/core/op.h"
+#include "cli/lib/core/link/op.h"
 #include "cli/lib/shoal_fs.h"
 
 /* The operation ends only by failing, for an invalid name. */

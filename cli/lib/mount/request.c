@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/call.h"
-#include "cli/lib/core/lease.h"
+#include "cli/lib/core/link/call.h"
+#include "cli/lib/core/spaces/lease.h"
 #include "cli/lib/mount/flat_internal.h"
 
 #define WAIT_MS ((uint64_t)23 * 3600 * 1000) /* a group recognizes a repeated change for a day */

@@ -185,7 +185,7 @@ static int find_retained(const struct listing *listing, struct row_key *ret_key)
 }
 
 /* If the version to begin after is gone, the key is listed from its start: a client that deletes each page before it
- * requests the next one must not miss the remaining versions. cli/lib/core/list.c drops the repeated ones. */
+ * requests the next one must not miss the remaining versions. cli/lib/core/files/list.c drops the repeated ones. */
 static int list_versions(struct listing *listing) {
     const struct key_cursor *retained = &listing->cursors[1];
     struct row_key at;

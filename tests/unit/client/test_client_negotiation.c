@@ -1,9 +1,9 @@
 /* A local client against a scripted node: the nodes and swarms that it refuses, and how it looks up the keys of
  * buckets. */
-#include "cli/lib/core/spaces.h"
+#include "cli/lib/core/spaces/spaces.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/call.h"
-#include "cli/lib/core/keyring.h"
+#include "cli/lib/core/link/call.h"
+#include "cli/lib/core/files/keyring.h"
 #include "node/wire/protocol.h"
 #include "tests/unit/test.h"
 

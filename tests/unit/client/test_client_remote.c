@@ -4,9 +4,9 @@
 
 #include "crypto/errors.h"
 #include "crypto/knock.h"
-#include "cli/lib/core/call.h"
-#include "cli/lib/core/remote.h"
-#include "cli/lib/core/spaces.h"
+#include "cli/lib/core/link/call.h"
+#include "cli/lib/core/link/remote.h"
+#include "cli/lib/core/spaces/spaces.h"
 #include "tests/unit/test.h"
 
 struct fixture {

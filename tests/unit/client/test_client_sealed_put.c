@@ -1,8 +1,8 @@
 /* An encrypted upload whose node fails. This file takes the place of put.c, and records each attempt. */
 #include <string.h>
 
-#include "cli/lib/core/keyring.h"
-#include "cli/lib/core/sealed_internal.h"
+#include "cli/lib/core/files/keyring.h"
+#include "cli/lib/core/encryption/sealed_internal.h"
 #include "tests/unit/test.h"
 
 static struct {
