@@ -52,7 +52,7 @@ if(NOT SKBUILD) # The wheel of cli/python has only the client library.
   list(APPEND required LMDB ZSTD CARES JANSSON)
 
   file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/cmd/*/*.c cli/recovery/*/*.c cli/sync/*/*.c
-       cli/jobs/*/*.c cli/tree/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
+       cli/backup/*/*.c cli/jobs/*/*.c cli/tree/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
   list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/|jobs/scheduler/)")
   include(cli/parts.cmake)
 endif()

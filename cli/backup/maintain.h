@@ -2,9 +2,9 @@
 #ifndef SHOAL_BACKUP_MAINTAIN_H
 #define SHOAL_BACKUP_MAINTAIN_H
 
-#include "cli/backup/digest_map.h"
-#include "cli/backup/entries.h"
-#include "cli/backup/keys.h"
+#include "cli/backup/format/digest_map.h"
+#include "cli/backup/format/entries.h"
+#include "cli/backup/format/keys.h"
 #include "cli/backup/retention.h"
 #include "cli/term/json.h"
 #include "cli/term/progress.h"

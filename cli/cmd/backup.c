@@ -9,11 +9,11 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cli/backup/era.h"
-#include "cli/backup/load.h"
+#include "cli/backup/restore/era.h"
+#include "cli/backup/restore/load.h"
 #include "cli/backup/maintain.h"
-#include "cli/backup/place.h"
-#include "cli/backup/save.h"
+#include "cli/backup/format/place.h"
+#include "cli/backup/save/save.h"
 #include "cli/term/format.h"
 #include "cli/term/health_warning.h"
 #include "cli/term/json.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/backup/keys.h"
+#include "cli/backup/format/keys.h"
 #include "cli/bucket/review.h"
 #include "cli/recovery/lost_rows.h"
 #include "cli/recovery/loss_report.h"

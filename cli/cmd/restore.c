@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/bucket_kinds.h"
-#include "cli/backup/merge.h"
+#include "cli/backup/format/bucket_kinds.h"
+#include "cli/backup/merge/merge.h"
 #include "cli/recovery/lost_selection.h"
 #include "cli/backup/maintain.h"
-#include "cli/backup/selection.h"
+#include "cli/backup/format/selection.h"
 #include "cli/gateways/etcd/hidden_keys.h"
 #include "cli/jobs/submit/job_print.h"
 #include "cli/recovery/lost_check.h"

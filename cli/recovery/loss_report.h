@@ -2,7 +2,7 @@
 #ifndef SHOAL_RECOVERY_LOSS_REPORT_H
 #define SHOAL_RECOVERY_LOSS_REPORT_H
 
-#include "cli/backup/keys.h"
+#include "cli/backup/format/keys.h"
 
 enum loss_style { LOSS_AS_NOTE, LOSS_AS_TEXT, LOSS_AS_JSON }; /* A note is short, and goes to stderr. */
 

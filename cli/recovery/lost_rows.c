@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/fs_access.h"
+#include "cli/backup/format/fs_access.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/selection.h"
+#include "cli/backup/format/selection.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_LOST_SELECTION_H
 #define SHOAL_LOST_SELECTION_H
 
-#include "cli/backup/keys.h"
+#include "cli/backup/format/keys.h"
 #include "cli/recovery/lost_rows.h"
 
 /* Fills the empty catalogue `out` from `whole`, which has no lost versions. The entries have the names and version ids

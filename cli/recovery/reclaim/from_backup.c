@@ -4,10 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/backup/bucket_kinds.h"
+#include "cli/backup/format/bucket_kinds.h"
 #include "cli/recovery/lost_selection.h"
 #include "cli/backup/maintain.h"
-#include "cli/backup/partial.h"
+#include "cli/backup/restore/partial.h"
 #include "cli/recovery/reclaim/run.h"
 #include "crypto/errors.h"
 

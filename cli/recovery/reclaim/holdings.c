@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/backup/fs_access.h"
-#include "cli/backup/merge.h"
+#include "cli/backup/format/fs_access.h"
+#include "cli/backup/merge/merge.h"
 #include "cli/bucket/description.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"

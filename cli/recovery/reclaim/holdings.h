@@ -3,8 +3,8 @@
 #ifndef SHOAL_RECLAIM_HOLDINGS_H
 #define SHOAL_RECLAIM_HOLDINGS_H
 
-#include "cli/backup/digest_map.h"
-#include "cli/backup/entries.h"
+#include "cli/backup/format/digest_map.h"
+#include "cli/backup/format/entries.h"
 
 /* Each kind of fact has a name and a detail, and gives a number that is not 0. */
 enum holding {

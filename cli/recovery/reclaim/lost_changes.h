@@ -3,8 +3,8 @@
 #ifndef SHOAL_RECLAIM_LOST_CHANGES_H
 #define SHOAL_RECLAIM_LOST_CHANGES_H
 
-#include "cli/backup/entries.h"
-#include "cli/backup/keys.h"
+#include "cli/backup/format/entries.h"
+#include "cli/backup/format/keys.h"
 #include "cli/lib/shoal_fs.h"
 #include "node/base/phrase.h"
 

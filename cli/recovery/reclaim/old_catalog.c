@@ -2,10 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/fs_access.h"
-#include "cli/backup/inodes.h"
-#include "cli/backup/save.h"
-#include "cli/backup/saved_bucket.h"
+#include "cli/backup/format/fs_access.h"
+#include "cli/backup/format/inodes.h"
+#include "cli/backup/save/save.h"
+#include "cli/backup/format/saved_bucket.h"
 #include "cli/recovery/reclaim/old_state.h"
 #include "cli/term/unsaved_spaces.h"
 #include "crypto/check.h"

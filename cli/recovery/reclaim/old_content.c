@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/fs_access.h"
+#include "cli/backup/format/fs_access.h"
 #include "cli/recovery/reclaim/old_state.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"

@@ -6,7 +6,7 @@
 
 #include <pthread.h>
 
-#include "cli/backup/digest_map.h"
+#include "cli/backup/format/digest_map.h"
 #include "cli/lib/shoal.h"
 #include "cli/recovery/rescue_internal.h"
 

@@ -8,7 +8,7 @@
 #ifndef SHOAL_RECLAIM_OLD_STATE_H
 #define SHOAL_RECLAIM_OLD_STATE_H
 
-#include "cli/backup/entries.h"
+#include "cli/backup/format/entries.h"
 #include "cli/recovery/reclaim/old_disks.h"
 
 struct old_state {

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/backup/merge.h"
-#include "cli/backup/save.h"
-#include "cli/backup/selection.h"
+#include "cli/backup/merge/merge.h"
+#include "cli/backup/save/save.h"
+#include "cli/backup/format/selection.h"
 #include "cli/recovery/reclaim/lost_changes.h"
 #include "cli/term/format.h"
 #include "cli/bucket/losses.h"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_RECLAIM_SIFT_H
 #define SHOAL_RECLAIM_SIFT_H
 
-#include "cli/backup/keys.h"
+#include "cli/backup/format/keys.h"
 #include "cli/recovery/reclaim/holdings.h"
 #include "cli/recovery/reclaim/old_state.h"
 #include "cli/recovery/reclaim/swarm_past.h"

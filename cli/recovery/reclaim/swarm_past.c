@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/backup/era.h"
-#include "cli/backup/load.h"
+#include "cli/backup/restore/era.h"
+#include "cli/backup/restore/load.h"
 #include "cli/bucket/losses.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

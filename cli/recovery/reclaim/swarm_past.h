@@ -3,7 +3,7 @@
 #ifndef SHOAL_RECLAIM_SWARM_PAST_H
 #define SHOAL_RECLAIM_SWARM_PAST_H
 
-#include "cli/backup/digest_map.h"
+#include "cli/backup/format/digest_map.h"
 #include "cli/lib/shoal.h"
 #include "node/base/buf.h"
 #include "node/recovery/fate.h"

@@ -1,9 +1,9 @@
 /* Gives the selected items of an old state to the merge of `shoal restore`, or writes them into a new backup. */
 #include <stdlib.h>
 
-#include "cli/backup/merge.h"
+#include "cli/backup/merge/merge.h"
 #include "cli/backup/maintain.h"
-#include "cli/backup/place.h"
+#include "cli/backup/format/place.h"
 #include "cli/recovery/reclaim/run.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

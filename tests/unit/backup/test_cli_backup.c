@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/plain_file.h"
+#include "cli/backup/format/plain_file.h"
 #include "tests/unit/test.h"
 
 static const struct digest block = {{0xab, 0x09}};

@@ -1,6 +1,6 @@
 /* The era of a restored swarm, against the eras that a rescue of the old swarm can begin. */
-#include "cli/backup/era.h"
-#include "cli/backup/record.h"
+#include "cli/backup/restore/era.h"
+#include "cli/backup/format/record.h"
 #include "cli/lib/shoal_admin.h"
 #include "dht/members.h"
 #include "node/wire/client.h"

@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "cli/backup/blocks.h"
+#include "cli/backup/format/blocks.h"
 #include "cli/backup/maintain.h"
-#include "cli/backup/plain_file.h"
+#include "cli/backup/format/plain_file.h"
 #include "cli/term/command.h"
 #include "tests/unit/scratch.h"
 

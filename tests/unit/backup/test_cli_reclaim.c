@@ -2,7 +2,7 @@
  * replaces the three functions through which sift.c reads the swarm. */
 #include <string.h>
 
-#include "cli/backup/plain_file.h"
+#include "cli/backup/format/plain_file.h"
 #include "cli/recovery/reclaim/run.h"
 #include "tests/unit/test.h"
 
