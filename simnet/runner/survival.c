@@ -10,6 +10,7 @@
 
 #define SURVIVAL_STREAM 56
 #define ROUNDS_MAX 3
+#define STATUS_ATTEMPTS_MAX 3
 #define DETECTION_US (10 * SIM_SECOND)
 #define SCRUB_SECONDS_MAX 300
 #define CLOSES_PORTS (PRNG_MILLION / 3)
@@ -105,7 +106,8 @@ static bool scrub_corruptions(struct stage *t, struct user_result *response) {
 /* One host that is not behind a router stays open. Returns whether it has closed any port. */
 static bool close_ports(struct stage *t, struct prng *prng) {
     const uint32_t open = draw_host(t, prng, 0);
-    const uint64_t drawn = prng_u64(prng) | prng_u64(prng);
+    uint64_t drawn = prng_u64(prng);
+    drawn |= prng_u64(prng);
     bool has_closed = false;
     if (t->swarm.no_detours || swarm_node(&t->swarm, open)->router != 0 ||
         sim_host_hidden(sim_host(t->swarm.sim, open))) {
@@ -137,6 +139,33 @@ static bool stop_if_allowed(struct stage *t, struct prng *prng, struct user_resu
     return serves_all(t, prng, response) && stage_run_until(t, DETECTION_US, NULL, NULL);
 }
 
+static bool reaches_all_running(struct stage *t, uint32_t host) {
+    const struct peers *peers = node_peers(swarm_node(&t->swarm, host)->node);
+    for (uint32_t other = stage_next(t, 0); other != 0; other = stage_next(t, other)) {
+        const struct swarm_node *n = swarm_node(&t->swarm, other);
+        if (sim_host_up(n->host) && !peers_alive(peers, n->number)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A session to a closed port takes a few seconds to find another path. The status then reports too few nodes, and its
+ * list of needed ones spares none of the others. */
+static bool read_status(struct stage *t, uint32_t host, bool has_closed_ports, struct user_result *response) {
+    for (int attempt = 1;; attempt++) {
+        if (!serves(t, host, (struct user_request){.kind = USER_STATUS_DETAILS}, "", response)) {
+            return false;
+        }
+        if (!has_closed_ports || attempt == STATUS_ATTEMPTS_MAX || reaches_all_running(t, host)) {
+            return true;
+        }
+        if (!stage_run_until(t, DETECTION_US, NULL, NULL)) {
+            return false;
+        }
+    }
+}
+
 bool survival_check(struct stage *t, struct user_result *response) {
     struct prng prng;
     prng_init(&prng, t->swarm.seed, PRNG_SCENARIO, SURVIVAL_STREAM);
@@ -144,14 +173,15 @@ bool survival_check(struct stage *t, struct user_result *response) {
     if (!scrub_corruptions(t, response)) {
         return false;
     }
-    if (prng_chance(&prng, CLOSES_PORTS) && close_ports(t, &prng) && !stage_run_until(t, CLOSED_US, NULL, NULL)) {
+    const bool has_closed_ports = prng_chance(&prng, CLOSES_PORTS) && close_ports(t, &prng);
+    if (has_closed_ports && !stage_run_until(t, CLOSED_US, NULL, NULL)) {
         return false;
     }
     if (prng_chance(&prng, USES_OK_TO_STOP) && !stop_if_allowed(t, &prng, response)) {
         return false;
     }
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        if (!serves(t, draw_host(t, &prng, 0), (struct user_request){.kind = USER_STATUS_DETAILS}, "", response)) {
+        if (!read_status(t, draw_host(t, &prng, 0), has_closed_ports, response)) {
             return false;
         }
         if (!kill_dispensable(t, &prng, response)) {
