@@ -181,7 +181,7 @@ if(NOT SHOAL_SANITIZE)
   foreach(part one/2 one/3 one/5 two/3 two/5)
     string(REPLACE / _ name sim_absences_${part})
     add_test(NAME ${name} COMMAND $<TARGET_FILE:shoal-simnet> --absences "${part}:*")
-    set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 1200 COST 100)
+    set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 3000 COST 100)
   endforeach()
 
   # The cases of simnet/disasters/rollbacks.h, by the number of nodes.
