@@ -23,6 +23,7 @@ switch_to() {
 SHOAL=$old
 new_swarm 3 a b 'c --role witness' a
 store before 8 100000
+until_true 90 shoal 1 ok-to-stop 2 >/dev/null 2>&1 || fail 'the root group still needs node 2'
 go_out 2
 switch_to "$new" upgraded
 refused 4 'node 2' 'finalize names the node that is out' shoal 1 upgrade finalize
