@@ -12,7 +12,7 @@ extern "C" {
 
 /* The release of these headers. shoal_release returns that of the library that is loaded. */
 #define SHOAL_VERSION_MAJOR 0
-#define SHOAL_VERSION_MINOR 9
+#define SHOAL_VERSION_MINOR 10
 #define SHOAL_VERSION_PATCH 0
 #define SHOAL_VERSION_AT_LEAST(major, minor, patch)                                      \
     (SHOAL_VERSION_MAJOR * 1000000 + SHOAL_VERSION_MINOR * 1000 + SHOAL_VERSION_PATCH >= \
@@ -83,7 +83,7 @@ const char *shoal_status_name(int status);
  * this way may have been applied. */
 bool shoal_status_is_transient(int status);
 
-/* The release of the library, such as "0.9.0". */
+/* The release of the library, such as "0.10.0". */
 const char *shoal_release(void);
 /* The clock of all times that end in `_at_ms`. It is monotonic, and includes time in suspend. */
 uint64_t shoal_now_ms(void);

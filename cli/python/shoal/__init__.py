@@ -40,7 +40,7 @@ from .status import NodeInfo, Reason, Status
 from .storage import StoragePolicy
 from .transactions import Transaction, TransactionResult
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 __all__ = [
     "AuthError",

@@ -13,7 +13,7 @@ from . import _abi
 from .errors import BY_STATUS, LibraryError, ShoalError
 
 SONAME = "libshoal.so.0"
-RELEASE_MIN = "0.9.0"  # the release of this package, because an earlier library may return shorter structs
+RELEASE_MIN = "0.10.0"  # the release of this package, because an earlier library may return shorter structs
 REMEDY = (
     f"install the package libshoal0 {RELEASE_MIN} or later ('cmake --build build/release --target package' in Shoal's "
     f"source builds it), or set SHOAL_LIBRARY to the path of {SONAME}"
