@@ -61,7 +61,7 @@ export async function confirmLastingChanges(swarm, admin, name, full) {
         await looksRight(admin, 'lock');
         await press(admin, 'Save');
         await dialog(admin).getByText('already due: 0 of 1 file').waitFor();
-        await dialog(admin).getByText('Nobody can delete a new version for 2 days').waitFor();
+        await dialog(admin).getByText('No user can delete a new version for 2 days').waitFor();
         await looksRight(admin, 'confirm');
         await press(admin, answer);
     }

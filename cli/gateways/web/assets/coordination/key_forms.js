@@ -1,4 +1,4 @@
-/** Creates, edits and removes a key. A change fails if somebody else has changed the key since it was shown. */
+/** Creates, edits and removes a key. A change fails if another client has changed the key since it was shown. */
 import { api } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { visible } from '../lib/format.js';

@@ -172,7 +172,7 @@ function lastingEffects({ settings, versions: oldVersions, keep_seconds: oldSeco
         changed.versioning === 'suspended' && 'A file that is stored from now on can be replaced for good.',
         lock && settings['object-lock'] === 'off' && 'Object lock enables versioning, and neither can be turned off.',
         lock?.startsWith('compliance')
-        && `Nobody can delete a new version for ${values.period} ${values['period-unit']}, not even an admin.`,
+        && `No user can delete a new version for ${values.period} ${values['period-unit']}, not even an admin.`,
     ].flatMap(effect => effect || []);
 }
 

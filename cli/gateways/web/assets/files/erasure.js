@@ -11,7 +11,7 @@ import { forgetRemoval } from './last_removal.js';
 /** @import { StoredFile } from '../lib/types.js' */
 
 const CONFIRM = 'Delete permanently';
-const NO_UNDO = 'Nobody can restore it afterwards, not even an admin. Copies under other names and in backups stay.';
+const NO_UNDO = 'Even an admin cannot restore it afterwards. Copies under other names and in backups stay.';
 
 /** @param {{name: string, version: string}} old It may have expired meanwhile. */
 function eraseVersion({ name, version }) {

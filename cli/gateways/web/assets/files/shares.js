@@ -54,7 +54,7 @@ export function share(name) {
 function confirmRevoke({ id, name }, onChange) {
     openForm({
         title: `Revoke the link to ${visible(baseName(name))}`,
-        body: h('p', {}, 'Nobody can start a download with this link afterwards.'),
+        body: h('p', {}, 'This link then starts no more downloads.'),
         confirm: 'Revoke',
         danger: true,
         submit: () => api.delete('shares', { id }).then(onChange),

@@ -18,7 +18,7 @@ const SHORT_ID_DIGITS = 12;
 function confirmRevoke(ticket, onChange) {
     openForm({
         title: `Revoke ticket ${ticket.id}`,
-        body: h('p', {}, 'Nobody can use this ticket afterwards. Those who have already used it keep their access.'),
+        body: h('p', {}, 'This ticket then stops working. Machines that have already used it keep their access.'),
         confirm: 'Revoke',
         danger: true,
         submit: () => api.delete('tickets', { id: ticket.id }).then(onChange),
