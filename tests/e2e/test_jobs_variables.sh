@@ -38,10 +38,11 @@ wait_for 60 "the dashboard is ready" grep -q '^ready:' web.out
 
 watch_pool() { # LOGIN
     local watcher
-    "$SHOAL" kv -s "$1" watch --json --prefix jobs/default job/ >watched 2>&1 &
+    : >watched # The background process may open it only after the wait has read the previous login's lines.
+    "$SHOAL" kv -s "$1" watch --json --prefix jobs/default job/ >>watched 2>&1 &
     watcher=$!
     pids="$pids $watcher"
-    wait_for 60 "the watch lists the job" grep -aq job/app/spec watched
+    wait_for 60 "the watch lists the job" grep -aq '"listed": *true' watched
     kill "$watcher"
     cat watched
 }
