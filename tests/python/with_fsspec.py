@@ -63,6 +63,45 @@ class TestShoal(Fixtures):
             assert not fs.exists(fs_path)
         assert fs.cat(f"{fs_path}/*") == {f"{fs_path}/a": b"", f"{fs_path}/b": b"2"}
 
+    def test_a_subclass_sees_each_file_once(self, fs, fs_path, tmp_path):
+        def recorded(method):
+            def override(self, path, *arguments, **options):
+                calls.append((method, os.path.basename(path)))
+                return getattr(type(fs), method)(self, path, *arguments, **options)
+
+            return override
+
+        methods, calls = ("pipe_file", "cat_file", "get_file", "put_file", "cp_file", "rm_file", "info"), []
+        own = type("Subclass", (type(fs),), {method: recorded(method) for method in methods})()
+        files = {f"{fs_path}/in/a": b"1", f"{fs_path}/in/b": b"2"}
+        for method, call in (
+            ("pipe_file", lambda: own.pipe(files)),
+            ("cat_file", lambda: own.cat(list(files))),
+            ("cat_file", lambda: own.cat_ranges(list(files), 0, 1)),
+            ("get_file", lambda: own.get(f"{fs_path}/in", str(tmp_path / "out"), recursive=True)),
+            ("put_file", lambda: own.put(str(tmp_path / "out"), f"{fs_path}/put", recursive=True)),
+            ("cp_file", lambda: own.copy(f"{fs_path}/put", f"{fs_path}/copy", recursive=True)),
+            ("cp_file", lambda: own.mv(f"{fs_path}/copy", f"{fs_path}/moved", recursive=True)),
+            ("rm_file", lambda: own.rm(f"{fs_path}/put", recursive=True)),
+            ("info", lambda: list(map(own.exists, files))),
+        ):
+            calls.clear()
+            call()
+            assert sorted(name for called, name in calls if called == method and name in ("a", "b")) == ["a", "b"]
+        assert fs.find(fs_path) == [f"{fs_path}/{folder}/{name}" for folder in ("in", "moved") for name in "ab"]
+
+    def test_a_subclass_converts_the_content_of_many_files(self, fs, fs_path):
+        class Json(type(fs)):
+            def pipe_file(self, path, value, **options):
+                super().pipe_file(path, json.dumps(value), **options)
+
+            def cat_file(self, path, **options):
+                return json.loads(super().cat_file(path, **options))
+
+        files = {f"{fs_path}/a": [1], f"{fs_path}/b": {"c": 2}}
+        Json().pipe(files)
+        assert Json().cat(f"{fs_path}/*") == files and Json().cat(f"{fs_path}/a") == [1]
+
     def test_many_files_report_their_progress(self, fs, fs_path, tmp_path):
         class Recorder(fsspec.Callback):
             def branched(self, path_1, path_2, **_):

@@ -14,7 +14,7 @@ from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import fsspec  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from fsspec.implementations.local import make_path_posix  # type: ignore[import-not-found, import-untyped, unused-ignore]
@@ -30,6 +30,7 @@ from .client import Client, connect
 from .errors import AuthError, DeniedError, ExistsError, InvalidError, NotFoundError
 from .file_info import FileInfo, change_options, take_info
 
+T = TypeVar("T")
 Entry = dict[str, Any]
 
 _listed: ContextVar[dict[str, Entry] | None] = ContextVar("listed", default=None)
@@ -56,8 +57,10 @@ def _raise_unless_invisible(error: OSError) -> None:
         raise error
 
 
-def _refuse_unsafe_path(name: str, path: _convert.FilePath) -> None:
+def _refuse_unsafe_path(name: str, path: Any) -> None:
     """get() builds local paths from stored names, whose components may lead out of the target or onto another file."""
+    if not isinstance(path, str | os.PathLike):
+        return
     if {"", ".", ".."} & set(name.split("/")) & set(os.fspath(path).strip("/").split("/")):
         raise InvalidError(f"{name} has no safe local path; fetch it with get_file() to a path of your choice")
 
@@ -93,10 +96,52 @@ def _planning() -> Iterator[dict[str, Entry]]:
         _listed.reset(token)
 
 
-def _reported(callback: Any, source: Any, target: Any, transfer: Callable[[Any], Steps[None]]) -> Steps[None]:
+class _Plan:
+    """Stands in for the file system in the base class's calls for many files, and collects the files that they select."""
+
+    def __init__(self, fs: Any) -> None:
+        self._fs = fs
+        self.pairs: list[Pair] = []
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._fs, name)
+
+    def cat_file(self, path: str, **_: Any) -> str:
+        return path
+
+    def put_file(self, lpath: str, rpath: str, **_: Any) -> None:
+        self.pairs.append((lpath, rpath))
+
+    def get_file(self, rpath: str, lpath: Any, **_: Any) -> None:
+        _refuse_unsafe_path(self._strip_protocol(rpath), lpath)
+        self.pairs.append((lpath, rpath))
+
+    def cp_file(self, path1: str, path2: str, **_: Any) -> None:
+        self.pairs.append((self._strip_protocol(path1), self._strip_protocol(path2)))
+
+
+def _unless_overridden(method: Any, original: Any, steps: Callable[..., Steps[T]]) -> Callable[..., Steps[T]]:
+    """`steps` does the work of `original` beside that on other files. A subclass's method must see each file instead."""
+
+    def call(*arguments: Any, **options: Any) -> Steps[T]:
+        yield from ()
+        result: T = method(*arguments, **options)
+        return result
+
+    return steps if getattr(method, "__func__", None) is original else call
+
+
+def _reported(callback: Any, source: Any, target: Any, transfer: Callable[..., Steps[None]]) -> Steps[None]:
     with callback.branched(source, target) as child:
-        yield from transfer(child)
+        yield from transfer(source, target, callback=child)
     callback.relative_update()
+
+
+def _size_of(content: Any) -> int:
+    try:
+        return memoryview(content).nbytes
+    except TypeError:
+        return len(content) if isinstance(content, str) else UNKNOWN_SIZE
 
 
 def _task_or_thread() -> object:
@@ -228,8 +273,9 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     def _type(self, path: str) -> Steps[str | None]:
         """The base class would report a file as missing after any error."""
         name = self._strip_protocol(path)
+        describe = _unless_overridden(self.info, ShoalFileSystem.info, self._describe)
         try:
-            return str(((_listed.get() or {}).get(name) or (yield from self._describe(name)))["type"])
+            return str(((_listed.get() or {}).get(name) or (yield from describe(name)))["type"])
         except FileNotFoundError:
             return None
 
@@ -433,10 +479,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         return StagedFile(handle, name, base=base, if_absent=if_absent, autocommit=autocommit)
 
     def cat_file(
-        self, path: str, start: int | None = None, end: int | None = None, version: str | None = None, **options: Any
-    ) -> Any:
-        if "only_names" in options:
-            return path
+        self, path: str, start: int | None = None, end: int | None = None, version: str | None = None, **_: Any
+    ) -> bytes:
         return complete(self._read(path, start, end, version))
 
     def _read(
@@ -456,10 +500,11 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             raise TypeError(f"paths takes a list, not {type(paths).__name__}")
         starts, ends = (limit if isinstance(limit, list | tuple) else [limit] * len(paths) for limit in (starts, ends))
         results: list[bytes | Exception] = [b""] * len(paths)
+        read = _unless_overridden(self.cat_file, ShoalFileSystem.cat_file, self._read)
 
         def fetch(index: int, path: str, start: int | None, end: int | None) -> Steps[None]:
             try:
-                results[index] = yield from self._read(path, start, end, **options)
+                results[index] = yield from read(path, start=start, end=end, **options)
             except Exception as error:
                 if on_error != "return":
                     raise
@@ -472,23 +517,22 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     def cat(self, path: Any, recursive: bool = False, on_error: str = "raise", **options: Any) -> Any:
         """The base class selects the files."""
         with _planning():
-            found = super().cat(path, recursive, on_error, only_names=True, **options)
+            found = fsspec.AbstractFileSystem.cat(_Plan(self), path, recursive, on_error, **options)
         if not isinstance(found, dict):
             return self.cat_file(found, **options)
         start, end = options.pop("start", None), options.pop("end", None)
         options["on_error"] = "raise" if on_error == "raise" else "return"
         contents = self.cat_ranges(list(found), start, end, **options)
         pairs = zip(found, contents, strict=True)
-        return {name: content for name, content in pairs if on_error == "return" or isinstance(content, bytes)}
+        return {name: content for name, content in pairs if on_error == "return" or not isinstance(content, Exception)}
 
     def pipe(self, path: Any, value: bytes | None = None, **options: Any) -> None:
         if not isinstance(path, dict):
             super().pipe(path, value, **options)
             return
-        tasks = []
-        for name, content in path.items():
-            size = len(content) if isinstance(content, str) else memoryview(content).nbytes
-            tasks.append(Task(self._strip_protocol(name), size, self._write(name, content, **options)))
+        write = _unless_overridden(self.pipe_file, ShoalFileSystem.pipe_file, self._write)
+        pairs = zip(self._names(path), path.values(), strict=True)
+        tasks = [Task(name, _size_of(content), write(name, content, **options)) for name, content in pairs]
         overlap(tasks)
 
     def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **_: Any) -> None:
@@ -512,31 +556,24 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         **options: Any,
     ) -> None:
         """Directories and patterns follow the rules of Client.upload_tree(). Files that the caller names are stored."""
-        pairs: list[Pair] = []
-        super().put(lpath, rpath, recursive, maxdepth=maxdepth, planned=pairs)
+        plan = _Plan(self)
+        fsspec.AbstractFileSystem.put(plan, lpath, rpath, recursive, maxdepth=maxdepth)
+        pairs = plan.pairs
         if not (isinstance(lpath, list) and isinstance(rpath, list)):
             pairs = select_uploads(self.client._handle, lpath, pairs)
+        store = _unless_overridden(self.put_file, ShoalFileSystem.put_file, self._store)
         tasks = []
         for local, name in pairs:
-            steps = _reported(callback, local, name, partial(self._store, local, name, **options))
+            steps = _reported(callback, local, name, partial(store, **options))
             tasks.append(Task(self._strip_protocol(name), _local.size_of(local), steps))
         callback.set_size(len(tasks))
         overlap(tasks)
 
     def put_file(
-        self,
-        lpath: str,
-        rpath: str,
-        callback: Any = fsspec.callbacks.NoOpCallback(),
-        mode: str = "overwrite",
-        planned: list[Pair] | None = None,
-        **_: Any,
+        self, lpath: str, rpath: str, callback: Any = fsspec.callbacks.NoOpCallback(), mode: str = "overwrite", **_: Any
     ) -> None:
-        """Stores the file with its mode, or only adds the pair to `planned`."""
-        if planned is not None:
-            planned.append((lpath, rpath))
-        else:
-            complete(self._store(lpath, rpath, callback, mode))
+        """Stores the file with its mode."""
+        complete(self._store(lpath, rpath, callback, mode))
 
     def _store(self, lpath: str, rpath: str, callback: Any, mode: str = "overwrite", **_: Any) -> Steps[None]:
         if os.path.isdir(lpath):
@@ -574,14 +611,15 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         **options: Any,
     ) -> None:
         """Folders and patterns follow the rules of Client.download_tree()."""
-        pairs: list[Pair] = []
+        plan = _Plan(self)
         sources, targets = rpath, lpath
         with _planning() as listed:
             if self._only_resembles_pattern(rpath):
                 target = os.fspath(lpath) if isinstance(lpath, os.PathLike) else lpath
                 target = make_path_posix(target) if isinstance(target, str) else target
                 sources, targets = self._pair_as_name(rpath, target, recursive, maxdepth, os.path.isdir)
-            super().get(sources, targets, recursive, maxdepth=maxdepth, planned=pairs)
+            fsspec.AbstractFileSystem.get(plan, sources, targets, recursive, maxdepth=maxdepth, planned=True)
+            pairs = plan.pairs
             self._refuse_doubtful_replacement(rpath, (local for local, _ in pairs), os.path.isfile)
             is_pattern = isinstance(rpath, str) and self._is_pattern(rpath)
             if not isinstance(lpath, list) and (recursive or is_pattern):
@@ -589,36 +627,23 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         tasks = []
         for local, name in pairs:
             entry = listed.get(self._strip_protocol(name))
-            steps = _reported(callback, name, local, partial(self._fetch, name, local, entry, **options))
+            fetch = _unless_overridden(self.get_file, ShoalFileSystem.get_file, partial(self._fetch, entry))
+            steps = _reported(callback, name, local, partial(fetch, **options))
             path = os.path.abspath(local) if isinstance(local, str | os.PathLike) else ""
             tasks.append(Task(path, entry["size"] if entry else UNKNOWN_SIZE, steps))
         callback.set_size(len(tasks))
         overlap(tasks)
 
-    def get_file(
-        self,
-        rpath: str,
-        lpath: Any,
-        callback: Any = fsspec.callbacks.NoOpCallback(),
-        planned: list[Pair] | None = None,
-        **options: Any,
-    ) -> None:
-        """The local file keeps its old content unless the whole download succeeds. `planned` is as in put_file()."""
-        name, is_path = self._strip_protocol(rpath), isinstance(lpath, str | os.PathLike)
-        if is_path:
-            _refuse_unsafe_path(name, lpath)
-        if planned is not None:
-            planned.append((lpath, rpath))
-        elif not is_path or options.get("outfile"):
-            super().get_file(rpath, lpath, callback=callback, **options)
-        else:
-            complete(self._fetch(rpath, lpath, None, callback))
+    def get_file(self, rpath: str, lpath: Any, callback: Any = fsspec.callbacks.NoOpCallback(), **options: Any) -> None:
+        """The local file keeps its old content unless the whole download succeeds."""
+        _refuse_unsafe_path(self._strip_protocol(rpath), lpath)
+        complete(self._fetch(None, rpath, lpath, callback, **options))
 
     def _fetch(
-        self, rpath: str, lpath: Any, entry: Entry | None, callback: Any, in_tree: bool = False, **options: Any
+        self, entry: Entry | None, rpath: str, lpath: Any, callback: Any, in_tree: bool = False, **options: Any
     ) -> Steps[None]:
         if not isinstance(lpath, str | os.PathLike) or options.get("outfile"):
-            self.get_file(rpath, lpath, callback, **options)
+            super().get_file(rpath, lpath, callback=callback, **options)
             return
         kind = entry["type"] if entry else (yield from self._type(rpath))
         if kind == "directory":
@@ -645,12 +670,13 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         **options: Any,
     ) -> None:
         """Checks all pairs first, because the base class would overwrite a source that it has yet to copy."""
-        pairs: list[tuple[str, str]] = []
+        plan = _Plan(self)
         sources, targets = path1, path2
         with _planning():
             if self._only_resembles_pattern(path1):
                 sources, targets = self._pair_as_name(path1, path2, recursive, maxdepth, self.isdir)
-            super().copy(sources, targets, recursive=recursive, maxdepth=maxdepth, planned=pairs)
+            fsspec.AbstractFileSystem.copy(plan, sources, targets, recursive=recursive, maxdepth=maxdepth, planned=True)
+        pairs = plan.pairs
         self._refuse_doubtful_replacement(path1, (target for _, target in pairs), self.isfile)
         _refuse_overlap(pairs, moves="moved_folders" in options)
         is_tree = bool(pairs) and recursive and isinstance(path1, str) and not self._is_pattern(path1)
@@ -660,10 +686,11 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         elif is_tree and "moved_folders" in options and self._rename_directory(*pairs[0]):
             return
         missing_ok = recursive if on_error is None else on_error != "raise"
+        copy_file = _unless_overridden(self.cp_file, ShoalFileSystem.cp_file, self._copy)
 
         def copy_one(source: str, target: str) -> Steps[None]:
             with suppress(FileNotFoundError) if missing_ok else suppress():
-                yield from self._copy(source, target, options.get("moved_folders"))
+                yield from copy_file(source, target, **options)
 
         overlap([Task(target, 0, copy_one(source, target)) for source, target in pairs])
 
@@ -686,21 +713,11 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             return False
         return complete(self._transfer_folder("shoal_move", source, target)) and not self.client.exists(f"{source}/")
 
-    def cp_file(
-        self,
-        path1: str,
-        path2: str,
-        planned: list[tuple[str, str]] | None = None,
-        **_: Any,
-    ) -> None:
-        """Copies inside the swarm, or only adds the pair to `planned`."""
-        source, target = self._strip_protocol([path1, path2])
-        if planned is not None:
-            planned.append((source, target))
-        else:
-            complete(self._copy(source, target, None))
+    def cp_file(self, path1: str, path2: str, **options: Any) -> None:
+        """Copies inside the swarm."""
+        complete(self._copy(self._strip_protocol(path1), self._strip_protocol(path2), **options))
 
-    def _copy(self, source: str, target: str, moved_folders: list[str] | None) -> Steps[None]:
+    def _copy(self, source: str, target: str, moved_folders: list[str] | None = None, **_: Any) -> Steps[None]:
         """mv() passes `moved_folders`, which collects the folders that it must remove."""
         if source == target:
             return
@@ -738,7 +755,10 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             yield from self.client._remove(f"{name}/", change_options(), missing_ok=True)
 
     def rm_file(self, path: str) -> None:
-        self.client.remove(self._file_name(path))
+        complete(self._remove_file(path))
+
+    def _remove_file(self, path: str) -> Steps[None]:
+        yield from self.client._remove(self._file_name(path), change_options())
 
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
         """A bucket itself stays; rmdir() removes it."""
@@ -753,7 +773,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     def _remove(self, name: str, recursive: bool) -> Steps[None]:
         try:
-            yield from self.client._remove(self._file_name(name), change_options())
+            yield from _unless_overridden(self.rm_file, ShoalFileSystem.rm_file, self._remove_file)(name)
         except (NotFoundError, IsADirectoryError):
             if recursive:
                 yield from self._remove_if_empty(name)
