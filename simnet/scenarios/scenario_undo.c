@@ -704,6 +704,24 @@ void scenario_undo_decoding(struct script *s) {
     }
 }
 
+/* Two nodes remain, and full copies of the current files will never fit on their half-empty disks. */
+void scenario_undo_stalled_decoding(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &tight);
+    set_policy(d, "coded", (struct storage_policy){.storage_class = STORAGE_CODED});
+    (void)store(d, PERSON, "coded/live", 54 * MIB);
+    d->stage.swarm.low_on_disk = true;
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_run_for(d, NOTICED_MS);
+    script_require(s, fixture_member(d, 1, CLIENT_DISMISS, 3, true) == 0, "the third node is removed");
+    const struct stored_file persons = leave(d, PERSON, "undo/a", MIB), programs = leave(d, PROGRAM, "undo/b", MIB);
+    fixture_run_for(d, MOVED_MS);
+    expect_kept(d, &persons, "in its first hour");
+    expect_kept(d, &programs, "in its hour");
+    let_pass(d, HOUR_MS);
+    script_require(s, s->failed || !is_readable(d, &persons), "the decoding lacks space");
+    fixture_abandon(d);
+}
+
 /* The node that drains leads the arc of the name, or soon hands it over. */
 void scenario_undo_drain_to_one(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(

@@ -334,6 +334,7 @@
     X(undo_rebuild_order, "undo-rebuild-order", "a rebuild needs the space of only some old versions")                 \
     X(undo_drain_beside, "undo-drain-beside", "a drain beside compressed, duplicate or moved files")                   \
     X(undo_decoding, "undo-decoding", "coded files can be decoded only without the old versions")                      \
+    X(undo_stalled_decoding, "undo-stalled-decoding", "a decoding that never fits leaves the last hour")               \
     X(undo_mount, "undo-mount", "a file that a mount removes stays for an hour")                                       \
     X(undo_nights, "undo-nights", "a file that takes a fifth of the space is stored on 60 nights")                     \
     X(undo_upgrade, "undo-upgrade", "I16, old versions through a rolling upgrade")                                     \

@@ -53,7 +53,8 @@ static bool has_stepped_within(const struct groups *g, uint64_t ms) {
     return g->history.stepped_ms != 0 && now_ms(g) < g->history.stepped_ms + ms;
 }
 
-/* Lowers the time in steps, so that a move that lacks little space takes only the oldest versions. */
+/* Lowers the time in steps, so that a move that lacks little space takes only the oldest versions. A move may never
+ * fit, and would then make every removal final. So it gets the last hour only from a disk whose space is low. */
 static uint64_t step_down(struct groups *g, uint64_t time_ms) {
     struct history_outlook *h = &g->history;
     h->lowered_ms = has_stepped_within(g, RESUMED_MS) ? MIN(h->lowered_ms, time_ms) : time_ms;
@@ -61,7 +62,18 @@ static uint64_t step_down(struct groups *g, uint64_t time_ms) {
         h->lowered_ms = h->lowered_ms < STEPPED_MS_MIN ? 0 : h->lowered_ms / 100 * STEP_PERCENT;
         h->stepped_ms = now_ms(g);
     }
-    return h->lowered_ms;
+    if (!disk_space_low(g->params.disk)) {
+        h->lowered_ms = MAX(h->lowered_ms, HISTORY_HOUR_MS);
+    }
+    return MIN(h->lowered_ms, time_ms);
+}
+
+static bool is_stepping(const struct groups *g) {
+    return has_stepped_within(g, 2 * (uint64_t)STEP_MS);
+}
+
+static bool spares_last_hour(const struct groups *g) {
+    return is_stepping(g) && g->history.lowered_ms == HISTORY_HOUR_MS;
 }
 
 static bool move_lacks_space(const struct groups *g, uint64_t time_ms) {
@@ -344,6 +356,9 @@ bool history_relieves(const struct groups *g, uint32_t node) {
     if (freed_bytes == 0 || (is_reported && !history_is_scarce(g))) {
         return false;
     }
+    if (!report.is_full && spares_last_hour(g)) {
+        return false;
+    }
     const uint64_t space_bytes = rebuild_space_of(report.used_bytes - freed_bytes, report.usable_bytes + freed_bytes);
     return space_bytes >= rebuild_space_margin_of(report.used_bytes);
 }
@@ -353,8 +368,7 @@ bool history_excuses(const struct groups *g, uint32_t node) {
 }
 
 bool history_is_giving_way(const struct groups *g) {
-    return has_stepped_within(g, 2 * (uint64_t)STEP_MS) && recent_max_of(&g->history.most_part) > 0 &&
-           g->history.lowered_ms > 0;
+    return is_stepping(g) && recent_max_of(&g->history.most_part) > 0 && g->history.lowered_ms > 0;
 }
 
 bool history_may_free(const struct groups *g, uint64_t size) {
