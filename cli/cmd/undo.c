@@ -1,8 +1,10 @@
 /* shoal undo: restores replaced or removed files. */
+#include <string.h>
 #include <unistd.h>
 
 #include "cli/term/options.h"
 #include "cli/cmd/files/undo_folder.h"
+#include "cli/gateways/s3/buckets/rule_commands.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/list/timed_listing.h"
 #include "crypto/errors.h"
@@ -13,6 +15,49 @@ struct undo_command {
     uint64_t at_ms, since_ms;
     const char *removal;
 };
+
+/* The name is listed as a prefix, so longer names follow its versions. */
+static bool find_latest_old(struct shoal *shoal, const char *name, struct shoal_version *ret_version) {
+    const struct shoal_file *file;
+    struct shoal_op *op = shoal_list(shoal, name, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
+    bool is_found = false;
+    while (!is_found && shoal_file_next(op, &file) == 0 && strcmp(names_key(file->name), names_key(name)) == 0) {
+        is_found = file->is_old && !file->is_marker;
+        *ret_version = file->version;
+    }
+    shoal_op_free(op);
+    return is_found;
+}
+
+/* The restore itself reports a version that cannot be found. */
+static int refuse_expired(const void *bucket, struct shoal *shoal, const char *name,
+                          const struct shoal_change_options *options) {
+    const struct shoal_file *file;
+    struct shoal_version version = options->version;
+    const bool is_chosen = memcmp(&version, &(const struct shoal_version){0}, sizeof(version)) != 0;
+    if (!bucket || (!is_chosen && !find_latest_old(shoal, name, &version))) {
+        return CLI_DONE;
+    }
+    struct shoal_op *op = shoal_stat(shoal, name, &version);
+    const bool has_expired = shoal_file_info(op, &file) == 0 && s3_rules_would_delete(bucket, file);
+    shoal_op_free(op);
+    if (has_expired) {
+        cli_error("undo %s: this version has expired, so a rule of its bucket would delete it again; read it with "
+                  "'shoal get --version', or first change the rule that 'shoal bucket stat' shows",
+                  name);
+        return CLI_FAILED;
+    }
+    return CLI_DONE;
+}
+
+static int check_operand(const void *ctx, struct shoal *shoal, const char *name,
+                         const struct shoal_change_options *options) {
+    (void)ctx;
+    struct s3_bucket *bucket = s3_rules_read_expiry(shoal, name);
+    const int exit_code = refuse_expired(bucket, shoal, name, options);
+    s3_rules_free(bucket);
+    return exit_code;
+}
 
 /* Restores the version that a name had at the time of --at, unless it is still current. */
 static bool restore_earlier(void *ctx, const struct shoal_file *file, bool first, bool gone,
@@ -44,13 +89,41 @@ static int undo_files(struct cli_args *args, struct undo_command *c) {
     }
     const int count = is_current ? 0 : args->operand_count;
     if (count > 0) {
-        TRY(batch_run_operands(args, &(const struct batch_params){.change = shoal_restore}, &c->how));
+        TRY(batch_run_operands(args, &(const struct batch_params){.change = shoal_restore, .check = check_operand},
+                               &c->how));
     }
     if (isatty(STDERR_FILENO) == 1) {
         fprintf(stderr, "restored %d file%s%s\n", count, count == 1 ? "" : "s",
                 is_current ? "; the version of that time is current" : "");
     }
     return CLI_DONE;
+}
+
+static int restore_tree(struct cli_args *args, struct undo_command *c) {
+    if (!cli_given(args, "at")) {
+        return undo_folder(args, &c->batch, c->removal, cli_given(args, "since") ? &c->since_ms : NULL);
+    }
+    c->batch.at_ms = &c->at_ms;
+    c->batch.request = restore_earlier;
+    c->batch.verbose = true;
+    return batch_run(args, &c->batch);
+}
+
+static int undo_tree(struct cli_args *args, struct undo_command *c) {
+    char folder[NAMES_TEXT_SIZE];
+    struct shoal *shoal;
+    if (names_read_folder(args, args->operands[0], folder) == CLI_STOP) {
+        return args->exit;
+    }
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    struct s3_bucket *bucket = s3_rules_read_expiry(shoal, folder);
+    shoal_close(shoal);
+
+    c->batch.check = refuse_expired;
+    c->batch.check_ctx = bucket;
+    const int exit_code = restore_tree(args, c);
+    s3_rules_free(bucket);
+    return exit_code;
 }
 
 static int undo_run(struct cli_args *args) {
@@ -81,13 +154,7 @@ static int undo_run(struct cli_args *args) {
     if (!recursive) {
         return undo_files(args, &c);
     }
-    if (!timed) {
-        return undo_folder(args, &c.batch, c.removal, has_start ? &c.since_ms : NULL);
-    }
-    c.batch.at_ms = &c.at_ms;
-    c.batch.request = restore_earlier;
-    c.batch.verbose = true;
-    return batch_run(args, &c.batch);
+    return undo_tree(args, &c);
 }
 
 static const struct cli_option options[] = {

@@ -93,6 +93,21 @@ expect 0 "an expiry without a gateway" "$SHOAL" bucket set site expire=1y
 printed 'no S3 gateway'
 ok "a missing gateway is reported"
 
+for name in overdue/old/a overdue/old/b overdue/new; do
+    echo "$name" | "$SHOAL" put - "$name" >/dev/null || fail "storing $name"
+done
+version=$(stat_json 1 overdue/old/a .version)
+expect 0 "a removal" "$SHOAL" rm -r overdue/
+rule='<Status>Enabled</Status><Filter><Prefix>old/a</Prefix></Filter><Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>'
+"$SHOAL" kv put s3-system/config bucket/overdue/0/lifecycle \
+    "<LifecycleConfiguration><Rule><ID>r</ID>$rule</Rule></LifecycleConfiguration>" >/dev/null || fail "setting a rule"
+refused 1 'delete it again' "the undo of an expired version" "$SHOAL" undo --version "$version" overdue/old/a
+refused 1 'delete it again' "the same beside another file" "$SHOAL" undo overdue/old/a overdue/new
+refused 1 'delete it again' "the same in a folder" "$SHOAL" undo -r overdue/old/
+[ "$("$SHOAL" ls -r overdue/ | xargs)" = 'overdue/new overdue/old/b' ] || fail "restored: $("$SHOAL" ls -r overdue/)"
+"$SHOAL" kv rm s3-system/config bucket/overdue/0/lifecycle >/dev/null || fail "removing the rule"
+expect 0 "the undo without the rule" "$SHOAL" undo overdue/old/a
+
 "$SHOAL" invite --client --name writer | "$SHOAL" login --as writer >/dev/null 2>&1 || fail "login"
 expect 0 "stat without admin access" "$SHOAL" bucket -s writer stat site
 printed '^unknown .*need admin access'

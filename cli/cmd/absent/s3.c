@@ -20,6 +20,20 @@ bool s3_rules_print(struct shoal *shoal, const struct shoal_bucket *bucket, stru
     return is_known;
 }
 
+struct s3_bucket *s3_rules_read_expiry(struct shoal *shoal, const char *name) {
+    (void)shoal, (void)name;
+    return NULL;
+}
+
+void s3_rules_free(struct s3_bucket *bucket) {
+    (void)bucket;
+}
+
+bool s3_rules_would_delete(const struct s3_bucket *bucket, const struct shoal_file *file) {
+    (void)bucket, (void)file;
+    return false;
+}
+
 void s3_rules_convert_old(struct shoal *shoal) {
     (void)shoal;
 }

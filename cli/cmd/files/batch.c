@@ -35,9 +35,23 @@ struct batch_job {
     char name[SHOAL_NAME_MAX + 1];
 };
 
+static int check_change(const struct batch_params *params, struct shoal *shoal, const char *name,
+                        const struct shoal_change_options *options) {
+    if (!params->check) {
+        return CLI_DONE;
+    }
+    return params->check(params->check_ctx, shoal, name, options);
+}
+
 static int change_name(void *ctx, struct pool_worker *worker, void *arg) {
     struct batch *b = ctx;
     struct batch_job *job = arg;
+    const int refusal = check_change(b->params, worker->shoal, job->name, &job->options);
+    if (refusal != CLI_DONE) {
+        free(job);
+        return refusal;
+    }
+
     int rc = shoal_finish(b->params->change(worker->shoal, job->name, &job->options));
     if (rc == 0 && job->is_counted) {
         b->done++;
@@ -193,6 +207,11 @@ int batch_run_operands(struct cli_args *args, const struct batch_params *params,
     int exit_code = cli_connect(args, NULL, -1, &shoal);
     for (int i = 0; shoal && i < args->operand_count; i++) {
         CHECK(names_read_stored(args, args->operands[i], stored, &name) == CLI_END);
+        const int refusal = check_change(params, shoal, name, options);
+        if (refusal != CLI_DONE) {
+            exit_code = exit_code == CLI_DONE ? refusal : exit_code;
+            continue;
+        }
         struct shoal_op *op = params->change(shoal, name, options);
         int rc = shoal_wait(op);
         if (rc == 0 && params->receipt) {

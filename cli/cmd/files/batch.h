@@ -23,6 +23,9 @@ struct batch_params {
      * name. `gone`: the name has only kept versions. */
     bool (*request)(void *ctx, const struct shoal_file *e, bool first, bool gone, struct shoal_change_options *out);
     void *ctx;
+    /* Precedes each change, in any thread. Prints its error, and returns an exit code. May be NULL. */
+    int (*check)(const void *check_ctx, struct shoal *s, const char *name, const struct shoal_change_options *options);
+    const void *check_ctx;
 };
 
 /* The folder is the first operand. A name that was removed or written since the listing is passed over. Prints errors,

@@ -1,10 +1,8 @@
-/* Makes an old version current again. It keeps its date, so an expiry rule may delete it at once. A gateway's deletion
- * keeps a version only for an hour, so such an undo would also cost the rest of its time, and is refused.
+/* Makes an old version current again, unless an expiry rule would delete it at once.
  *
  *   rules_loaded -> [latest_found] -> version_found -> restore */
+#include "cli/gateways/s3/buckets/effects.h"
 #include "cli/gateways/s3/buckets/lifecycle.h"
-#include "cli/gateways/s3/objects/object_record.h"
-#include "cli/gateways/s3/objects/tags.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/public_access.h"
 #include "node/system/system.h"
@@ -19,24 +17,13 @@ static void restore(struct web_request *r) {
     web_finish(r, shoal_restore(r->shoal, undo->name, &undo->options));
 }
 
-static bool has_expired(struct web_request *r, const struct shoal_file *file) {
-    struct s3_lifecycle_item item = {
-        .kind = S3_ITEM_CURRENT, .key = file->key, .size = file->size, .since_ms = file->modified_ms};
-    struct s3_object object;
-    if (s3_object_decode(&r->arena, file, &object) == 0) {
-        item.size = object.summary.size;
-        item.tags = s3_tags_text(&r->arena, object.tags, object.tag_count);
-    }
-    return s3_lifecycle_due_ms(r->bucket->lifecycle, &item, NULL) <= sys_wall_ms();
-}
-
 static void version_found(struct web_request *r) {
     const struct shoal_file *file;
     const int rc = shoal_file_info(r->op, &file);
     if (!web_has_result(r, rc)) {
         return;
     }
-    if (has_expired(r, file)) {
+    if (s3_has_expired(r->bucket, file, sys_wall_ms())) {
         web_fail(r, SHOAL_ERR_REFUSED,
                  "this version has expired, so a rule of bucket %s would delete it again; download it instead, or have "
                  "an admin change the bucket's expiry first",

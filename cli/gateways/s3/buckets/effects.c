@@ -10,12 +10,28 @@
 #include "cli/gateways/s3/auth/exposure.h"
 #include "cli/gateways/s3/buckets/lifecycle.h"
 #include "cli/gateways/s3/buckets/website.h"
+#include "cli/gateways/s3/objects/object_record.h"
+#include "cli/gateways/s3/objects/tags.h"
 #include "cli/term/format.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 
 bool s3_is_all_public(const struct s3_bucket *bucket) {
     return bucket->policy && !bucket->restricts_public_policy && s3_policy_publishes_all(bucket->policy, bucket->name);
+}
+
+bool s3_has_expired(const struct s3_bucket *bucket, const struct shoal_file *file, uint64_t now_ms) {
+    struct s3_lifecycle_item item = {
+        .kind = S3_ITEM_CURRENT, .key = file->key, .size = file->size, .since_ms = file->modified_ms};
+    struct http_arena arena = {0};
+    struct s3_object object;
+    if (s3_object_decode(&arena, file, &object) == 0) {
+        item.size = object.summary.size;
+        item.tags = s3_tags_text(&arena, object.tags, object.tag_count);
+    }
+    const uint64_t due_ms = s3_lifecycle_due_ms(bucket->lifecycle, &item, NULL);
+    http_arena_release(&arena);
+    return due_ms <= now_ms;
 }
 
 uint64_t s3_expire_days(const struct s3_bucket *bucket) {

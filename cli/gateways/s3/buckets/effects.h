@@ -9,6 +9,9 @@
 bool s3_is_all_public(const struct s3_bucket *bucket);
 /* The least number of days after which a rule deletes every file, or 0. */
 uint64_t s3_expire_days(const struct s3_bucket *bucket);
+/* Whether a rule would delete this result of shoal_stat if it were current at `now_ms`. An undo keeps a version's date,
+ * and a gateway's deletion keeps it only for an hour, so such an undo would also cost the rest of its time. */
+bool s3_has_expired(const struct s3_bucket *bucket, const struct shoal_file *file, uint64_t now_ms);
 
 /* Prints a line for each rule that deletes, publishes or protects files. */
 void s3_effects_print(FILE *out, const struct s3_bucket *bucket);

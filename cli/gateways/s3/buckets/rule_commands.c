@@ -7,9 +7,11 @@
 #include "cli/gateways/s3/buckets/effects.h"
 #include "cli/gateways/s3/buckets/rule_change.h"
 #include "cli/term/command.h"
+#include "cli/term/name_args.h"
 #include "cli/term/unsaved_spaces.h"
+#include "node/system/system.h"
 
-#define LOOKUP_MS 3000 /* These rows are in arcs that 'stat' does not need otherwise. */
+#define LOOKUP_MS 3000 /* These rows are in arcs that the command does not need otherwise. */
 
 static bool read_rules(struct shoal *shoal, struct s3_bucket *b) {
     const struct shoal_key *row;
@@ -70,15 +72,46 @@ static void print_rules(struct shoal *shoal, struct s3_bucket *b, struct json_wr
     }
 }
 
+static struct s3_bucket *new_bucket(const char *name, uint64_t created_ms) {
+    return s3_bucket_new(name, &(const struct shoal_bucket_record){.created_ms = created_ms, .owner = ""});
+}
+
 bool s3_rules_print(struct shoal *shoal, const struct shoal_bucket *bucket, struct json_writer *w) {
-    struct s3_bucket *b = s3_bucket_new(
-        bucket->name, &(const struct shoal_bucket_record){.created_ms = bucket->record.created_ms, .owner = ""});
+    struct s3_bucket *b = new_bucket(bucket->name, bucket->record.created_ms);
     const bool is_known = read_rules(shoal, b);
     if (is_known) {
         print_rules(shoal, b, w);
     }
     s3_bucket_unref(b);
     return is_known;
+}
+
+struct s3_bucket *s3_rules_read_expiry(struct shoal *shoal, const char *name) {
+    char bucket_name[SHOAL_BUCKET_MAX + 1];
+    const struct shoal_bucket *bucket;
+    names_bucket(name, bucket_name);
+    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_head(shoal, bucket_name), LOOKUP_MS);
+    const int rc = shoal_bucket_next(op, &bucket);
+    const uint64_t created_ms = rc == 0 ? bucket->record.created_ms : 0;
+    shoal_op_free(op);
+    if (rc != 0 && rc != SHOAL_ERR_NO_BUCKET) { /* A bucket that has appeared with its first file has no record. */
+        return NULL;
+    }
+
+    struct s3_bucket *b = new_bucket(bucket_name, created_ms);
+    if (!read_rules(shoal, b) || !s3_lifecycle_deletes_files(b->lifecycle)) {
+        s3_bucket_unref(b);
+        return NULL;
+    }
+    return b;
+}
+
+void s3_rules_free(struct s3_bucket *bucket) {
+    s3_bucket_unref(bucket);
+}
+
+bool s3_rules_would_delete(const struct s3_bucket *bucket, const struct shoal_file *file) {
+    return s3_has_expired(bucket, file, sys_wall_ms());
 }
 
 void s3_rules_convert_old(struct shoal *shoal) {
