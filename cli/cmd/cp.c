@@ -25,17 +25,11 @@ struct copy_request {
     struct receipt receipt;
     struct progress progress; /* of files that the user has named */
     int exit_code;            /* of the first file that has failed */
-    bool has_warned;
-    bool may_be_stray; /* One of the two names of a single file was probably meant as a local path. */
 };
 
 /* `back` is the verb that would bring everything at `to` back to `from`, or NULL. */
 static void print_receipt(const struct copy_request *copy, const char *from, const char *to, const char *back) {
     const struct receipt *r = &copy->receipt;
-    if (!copy->moves && copy->may_be_stray && r->replaced + r->unknown == 0) {
-        receipt_print_stored(r, "copied", to, SHELL_COMMAND(r->args, "rm", to));
-        return;
-    }
     const bool can_move_back = copy->moves && back && r->unknown == 0;
     receipt_print_stored(r, copy->moves ? "moved" : "copied", to,
                          can_move_back ? SHELL_COMMAND(r->args, back, to, from) : NULL);
@@ -72,7 +66,6 @@ static int copy_tree(struct cli_args *args, struct tree_options *options, struct
     options->receipt = &copy->receipt;
     const int exit_code = tree_sync(options, &source, &target, NULL);
     if (exit_code == CLI_DONE && !options->dry_run) {
-        (void)hint_after_copy(args, args->operands[0], args->operands[1]);
         receipt_warn_of_mixing(&copy->receipt, args->operands[0], to);
     }
     print_receipt(copy, from, to, copy->receipt.had_empty_target ? "mv -r" : NULL);
@@ -134,7 +127,7 @@ static int copy_file(const struct cli_args *args, struct shoal *shoal, struct co
     if (rc != 0) {
         progress_clear(&copy->progress);
     }
-    copy->has_warned = receipt_end_file(&copy->receipt, &file, rc == 0 ? stored : NULL);
+    (void)receipt_end_file(&copy->receipt, &file, rc == 0 ? stored : NULL);
     int exit_code;
     if (copy->exit_code == CLI_DONE) {
         exit_code = hint_report(args, names->old_name, op, rc);
@@ -144,7 +137,7 @@ static int copy_file(const struct cli_args *args, struct shoal *shoal, struct co
     shoal_op_free(op);
     TRY(exit_code);
 
-    copy->has_warned |= names_warn_of_bucket(shoal, names->new_name);
+    (void)names_warn_of_bucket(shoal, names->new_name);
     return CLI_DONE;
 }
 
@@ -197,9 +190,6 @@ static int copy_files(struct cli_args *args, struct copy_request *copy) {
     if (count > 1) {
         print_receipt(copy, NULL, names.folder, NULL);
         return copy->exit_code;
-    }
-    if (copy->exit_code == CLI_DONE && !copy->has_warned) {
-        copy->may_be_stray = hint_after_copy(args, args->operands[0], args->operands[1]);
     }
     print_receipt(copy, names.old_name, names.new_name, copy->receipt.replaced > 0 ? "cp" : "mv");
     return copy->exit_code;

@@ -327,22 +327,27 @@ static bool resembles_upload(const char *source, const char *destination) {
 }
 
 /* Beside a URL, aws and s5cmd take any other word for a path, and create its directory. Without a URL, the doubt must
- * be stronger, because a bucket often has a local copy of the same name. */
-static bool may_be_download(const char *source, const char *destination) {
+ * be stronger, because a bucket often has a local copy of the same name. A file without a slash would leave its bucket
+ * for "default", which may have other readers. */
+static bool may_be_download(const struct cli_args *args, const char *source, const char *destination) {
     if (names_has_scheme(destination)) {
         return false;
     }
     if (names_has_scheme(source) || strcmp(destination, "-") == 0) {
         return true;
     }
+    if (!cli_given(args, "recursive") && strchr(source, '/') && !strchr(destination, '/')) {
+        return true;
+    }
     return starts_with_local_directory(destination) && !starts_with_local_directory(source);
 }
 
+/* mv never uploads, so "put a.txt" and then "mv a.txt docs/" has only one meaning. */
 static bool may_be_upload(const struct cli_args *args, const char *source, const char *destination) {
     if (names_has_scheme(destination)) {
         return may_be_local_source(source);
     }
-    return args->operand_count > 2 && resembles_upload(source, destination);
+    return (args->command == &command_cp || args->operand_count > 2) && resembles_upload(source, destination);
 }
 
 static int refuse_local_or_stored(struct cli_args *args, const char *operand, const char *purpose, const char *verb) {
@@ -370,7 +375,7 @@ int hint_check_copy(struct cli_args *args) {
         if (may_be_upload(args, source, destination)) {
             return refuse_local_or_stored(args, source, "upload", put_verb(source));
         }
-        if (may_be_download(source, destination)) {
+        if (may_be_download(args, source, destination)) {
             return refuse_local_or_stored(args, destination, "download",
                                           cli_given(args, "recursive") ? "get -r" : "get");
         }
@@ -379,29 +384,6 @@ int hint_check_copy(struct cli_args *args) {
 }
 
 /* ---- warnings ---------------------------------------------------------------------------------------------------- */
-
-bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination) {
-    const bool moves = args->command == &command_mv;
-    if (names_has_scheme(destination)) {
-        return false;
-    }
-    if (!moves && resembles_upload(source, destination)) {
-        cli_warning("the source was the stored %s, not the local one; to upload: %s", SHELL_WORD(source),
-                    SHELL_RETRY(args, put_verb(source), source, destination));
-        return true;
-    }
-    const bool leaves_bucket = !cli_given(args, "recursive") && strchr(source, '/') && !strchr(destination, '/');
-    if (!leaves_bucket) {
-        return false;
-    }
-    if (moves) {
-        cli_warning("%s is a stored name, not a local path; 'shoal get' downloads", SHELL_WORD(destination));
-    } else {
-        cli_warning("%s is a stored name, because a local path starts with ./ in cp; to download: %s",
-                    SHELL_WORD(destination), SHELL_RETRY(args, "get", source, destination));
-    }
-    return true;
-}
 
 bool hint_resembles_folder(const char *source, const char *destination) {
     return !names_is_folder(destination) && strchr(sys_base_name(source), '.') &&

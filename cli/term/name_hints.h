@@ -17,9 +17,6 @@ int hint_report(const struct cli_args *args, const char *name, const struct shoa
  * They send no request, and return CLI_END or CLI_STOP. The second takes all operands of cp or mv. */
 int hint_check_put(struct cli_args *args, const char *source, const char *destination);
 int hint_check_copy(struct cli_args *args);
-/* Follows a copy or move between two stored names, of which one resembles a local file. It sends no request, and
- * returns true if it has printed a warning. */
-bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination);
 /* Whether the source has an extension and its new name has none, as in "put a.txt docs/sub". */
 bool hint_resembles_folder(const char *source, const char *destination);
 /* Whether the command takes a folder only with -r. */

@@ -165,7 +165,7 @@ class Surprises(InDirectory):
             self.assertEqual(stored(f"namesake-{verb}/a.txt"), "a.txt")
         as_stored("shoal cp a.txt s3://namesake/", "a.txt")
         self.assertEqual(stored("namesake/a.txt"), "old\n")
-        follow(piped("shoal cp a.txt namesake/")[1])
+        follow(refusal("shoal cp a.txt namesake/"))
         self.assertEqual(stored("namesake/a.txt"), "a.txt")
         self.assertIn("shoal put - s3:", refusal("shoal cp - s3://namesake/b"))
         follow(refusal("shoal cp -r alpha s3://namesake/alpha"))
@@ -181,6 +181,7 @@ class Surprises(InDirectory):
             ("s3://hr/a.txt downloads/", "downloads/a.txt"),
             ("s3://hr/a.txt down/a.txt", "down/a.txt"),
             ("shoal://hr/a.txt c.txt", "c.txt"),
+            ("hr/a.txt c.txt", "c.txt"),
             ("hr/a.txt down/", "down/a.txt"),
             ("hr/a.txt down/c.txt", "down/c.txt"),
             ("-r hr down/new", "down/new/a.txt"),
@@ -199,7 +200,8 @@ class Surprises(InDirectory):
         as_stored("shoal cp hr/a.txt downloads/c.txt", "downloads/c.txt")
         as_stored("shoal cp -r s3://hr hr-copy", "hr-copy")
         as_stored("shoal mv s3://hr/a.txt pay.txt", "pay.txt")
-        piped("shoal cat downloads/{a,c}.txt hr-copy/a.txt pay.txt")
+        as_stored("shoal cp hr-copy/a.txt stray.txt", "stray.txt")
+        piped("shoal cat downloads/{a,c}.txt hr-copy/a.txt pay.txt stray.txt")
 
     def test_copies_between_stored_names(self):
         piped("shoal put -r beta beta && shoal put a.txt plain/")
@@ -215,14 +217,6 @@ class Surprises(InDirectory):
         ):
             self.assertEqual(piped("shoal " + words)[1], "", words)
         piped("shoal rm -r --now beta")
-
-    def test_a_stray_copy(self):
-        piped("shoal put a.txt stray/")
-        follow(typed("shoal cp stray/a.txt stray.txt").splitlines()[-1])
-        piped("shoal stat stray.txt", 3)
-        self.assertEqual(typed("shoal undo stray.txt"), "restored 1 file")
-        follow(piped("shoal cp stray/a.txt stray.txt")[1])
-        self.assertEqual(Path("stray.txt").read_text(), stored("stray.txt"))
 
     def test_a_missing_slash(self):
         follow(typed("shoal put a.txt slash"))
@@ -326,8 +320,8 @@ class SafeAdvice(InDirectory):
         self.assertEqual(Path("down/mine").read_text(), "down/mine")
 
     def test_an_upload_keeps_its_options(self):
-        follow(typed("shoal cp -rn alpha filtered/", 3))
-        follow(typed("shoal cp alpha filtered/ -r --include x.c --exclude '*'", 3))
+        follow(typed("shoal cp -rn alpha filtered/", 2))
+        follow(typed("shoal cp alpha filtered/ -r --include x.c --exclude '*'", 2))
         self.assertEqual(piped("shoal ls -r filtered/")[0], "filtered/x.c\n")
 
     def test_a_removal_is_shown_first(self):
