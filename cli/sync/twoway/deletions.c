@@ -291,6 +291,23 @@ static void keep_crossed_files(struct judgement *j) {
     }
 }
 
+/* Both machines may also have listed the folder before either removal. The later one then misses its survivor. */
+static void choose_survivor(void *ctx, uint64_t key, struct row_path path, const struct agreed_row *row) {
+    const struct judgement *j = ctx;
+    const struct deletion *first = find_content(j, census_content_key(&row->digest));
+    if (!first || !first->is_moved || first->item->survivor || path.is_directory || row->size == 0) {
+        return;
+    }
+    if (row->is_held || row->mark != ROW_UNMARKED || key_set_has(j->doomed, key) ||
+        base_has(j->merge->base, BASE_INTENT, key)) {
+        return;
+    }
+    struct tree_entry *survivor = entries_add(&j->merge->survivors, path.path, false);
+    for (const struct deletion *d = first; d < j->deletions + j->count && d->content == first->content; d++) {
+        d->item->survivor = survivor;
+    }
+}
+
 static void judge_side(struct judgement *j, struct loss_memory *memory, struct key_set *busy_sizes, uint64_t now_ms) {
     struct merge *m = j->merge;
     note_rows(j);
@@ -299,6 +316,8 @@ static void judge_side(struct judgement *j, struct loss_memory *memory, struct k
     }
     if (j->step == STEP_TRASH) {
         keep_crossed_files(j);
+    } else if (j->moves > 0) {
+        rows_each(m->base, BASE_AGREED, choose_survivor, j);
     }
     for (struct deletion *d = j->deletions; d < j->deletions + j->count; d++) {
         d->item->is_moved = d->is_moved;
@@ -374,6 +393,49 @@ void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_s
     for (struct merge_item *item = m->items; m->refused_losses > 0 && item < m->items + m->count; item++) {
         item->step = is_deletion(item) ? STEP_WAIT : item->step;
     }
+}
+
+/* ---- survivors ------------------------------------------------------------------------------------------------- */
+
+/* The next pass drops the row unless the folder still has this file, also after a kill. No version has the stamp 0. */
+void merge_guard_survivors(struct merge *m) {
+    for (struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        if (!is_deletion(item) || !item->survivor) {
+            item->survivor = NULL;
+            continue;
+        }
+        const struct row_path path = {item->survivor->path, false};
+        struct intent_row intent = {.target = SIDE_STORED};
+        CHECK(rows_get(m->base, rows_key(path), path.path, &intent.result));
+        intent.stamp = MAX(intent.result.stamp[SIDE_STORED], 1);
+        rows_put_intent(m->base, path, &intent);
+    }
+}
+
+/* The background may have written an intent of its own meanwhile. */
+static void end_guard(struct merge *m, const struct merge_item *item) {
+    const uint64_t key = rows_key((struct row_path){item->survivor->path, false});
+    struct intent_row intent;
+    if (rows_get_intent(m->base, key, item->survivor->path, &intent) &&
+        digest_equal(&intent.result.digest, &item_entry(item)->digest)) {
+        base_drop(m->base, BASE_INTENT, key);
+    }
+}
+
+bool merge_settle_survivors(struct merge *m) {
+    bool lacks_any = false;
+    for (const struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        if (item->lacks_survivor) {
+            item->survivor->state = ENTRY_VANISHED;
+            lacks_any = true;
+        }
+    }
+    for (const struct merge_item *item = merge_first(m); item != merge_end(m); item++) {
+        if (item->survivor && item->survivor->state != ENTRY_VANISHED) {
+            end_guard(m, item);
+        }
+    }
+    return lacks_any;
 }
 
 /* ---- moves that need no trash ------------------------------------------------------------------------------------ */

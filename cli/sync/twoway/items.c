@@ -287,6 +287,7 @@ void merge_remove(struct merge *m, bool (*selects)(const struct tree_entry *entr
 }
 
 void merge_release(struct merge *m) {
+    entries_release(&m->survivors);
     free(m->items);
     m->items = NULL;
     m->count = 0;

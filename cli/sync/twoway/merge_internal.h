@@ -55,7 +55,8 @@ enum __attribute__((packed)) item_flush {
 struct merge_item {
     struct tree_entry *entry[SIDES]; /* NULL: it is absent */
     struct merge_item *parent;
-    struct merge_item *source; /* the old path of a renamed file, whose local file takes the place of a download */
+    struct merge_item *source;   /* the old path of a renamed file, whose local file takes the place of a download */
+    struct tree_entry *survivor; /* of a removal that is a move: a stored path that should keep its content */
     uint64_t key, stamp[SIDES];
     uint64_t local_time_ns;    /* this, the stamps and `local_mode` follow the steps */
     uint64_t identity;         /* of its local file, once its step is applied */
@@ -67,25 +68,26 @@ struct merge_item {
     enum item_state state;
     enum merge_step step;
     enum item_flush flush;
-    bool is_passive;    /* a directory that the filter takes only for its content */
-    bool is_ignored;    /* the filter leaves it out, but not its directory */
-    bool is_junk;       /* it is ignored, and goes to the trash if its directory is deleted */
-    bool must_read;     /* the local file, for its digest */
-    bool is_rewritten;  /* it has another stamp than its row, whatever its content */
-    bool must_resolve;  /* the stored digest, which may not be that of the content */
-    bool must_describe; /* the stored mode may hide an ACL */
-    bool is_obstructed; /* its step waits until a name or space is free */
-    bool is_in_the_way; /* it has a name that another item needs */
-    bool is_shut_out;   /* no pass will free that name */
-    bool lacks_space;   /* it has failed for that reason */
-    bool is_heir;       /* its download takes the space of its old path, or it is a directory above such a file */
-    bool is_moved;      /* it is to be trashed, but the directory has it under a new path */
-    bool is_source;     /* of another item */
-    bool awaits_source; /* it is deferred, because the deletion of its old path may follow */
-    bool hides_moves;   /* it is an unreadable directory, into which any missing file may have moved */
-    bool has_touched;   /* its local step may have had an effect */
-    bool must_flush;    /* a local directory */
-    bool must_repeat;   /* it is done, but needs a further pass */
+    bool is_passive;     /* a directory that the filter takes only for its content */
+    bool is_ignored;     /* the filter leaves it out, but not its directory */
+    bool is_junk;        /* it is ignored, and goes to the trash if its directory is deleted */
+    bool must_read;      /* the local file, for its digest */
+    bool is_rewritten;   /* it has another stamp than its row, whatever its content */
+    bool must_resolve;   /* the stored digest, which may not be that of the content */
+    bool must_describe;  /* the stored mode may hide an ACL */
+    bool is_obstructed;  /* its step waits until a name or space is free */
+    bool is_in_the_way;  /* it has a name that another item needs */
+    bool is_shut_out;    /* no pass will free that name */
+    bool lacks_space;    /* it has failed for that reason */
+    bool is_heir;        /* its download takes the space of its old path, or it is a directory above such a file */
+    bool is_moved;       /* it is to be trashed, but the directory has it under a new path */
+    bool lacks_survivor; /* a lookup after its removal has not found that path */
+    bool is_source;      /* of another item */
+    bool awaits_source;  /* it is deferred, because the deletion of its old path may follow */
+    bool hides_moves;    /* it is an unreadable directory, into which any missing file may have moved */
+    bool has_touched;    /* its local step may have had an effect */
+    bool must_flush;     /* a local directory */
+    bool must_repeat;    /* it is done, but needs a further pass */
     /* Of a directory, from the steps below it: */
     bool is_needed, is_pinned, has_ignored, awaits, holds, loses_stored, has_content;
     bool blocks[SIDES]; /* nothing can be written into it there */
@@ -111,6 +113,7 @@ struct merge {
     struct merge_item *items; /* in the order of the listings, so the first is the root */
     size_t count;
     size_t omitted;                  /* unchanged files, which have no item */
+    struct tree_entries survivors;   /* of the items */
     struct confirmations *confirmed; /* set by the caller */
     bool is_confirming[SIDES];       /* merge_judge would have held files of this side, but for a user's decision */
     uint64_t left;                   /* the files that this decision leaves */
@@ -229,6 +232,10 @@ bool merge_date_failures(struct merge *m, bool is_whole, uint64_t wall_ms);
 void merge_judge(struct merge *m, struct loss_memory memory[SIDES], struct key_set *busy_sizes, uint64_t now_ms);
 
 void merge_hold(struct merge *m, struct merge_item *item); /* one deletion */
+/* The first gives the survivors of the due removals an intent, and the second drops it from those that were found. It
+ * returns whether any is missing, which a whole pass then stores again. */
+void merge_guard_survivors(struct merge *m);
+bool merge_settle_survivors(struct merge *m);
 
 /* Returns whether the local file of this row is as the row has it, and has just arrived. */
 typedef bool arrival_test(void *ctx, const char *path, const struct agreed_row *row);

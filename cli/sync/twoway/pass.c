@@ -378,6 +378,9 @@ static int run_steps(struct two_way_pass *pass, bool deletes) {
     local_check_conflict_names(pass);
     space_plan(pass);
     merge_write_intents(&pass->merge, deletes);
+    if (deletes) {
+        merge_guard_survivors(&pass->merge);
+    }
     TRY(home_save(pass->sync));
     const uint64_t connections = shoal_connections(pass->up.target_side.shoal);
 
@@ -398,6 +401,9 @@ static int run_steps(struct two_way_pass *pass, bool deletes) {
         return CLI_FAILED;
     }
     record(pass, has_bookmark);
+    if (deletes && merge_settle_survivors(&pass->merge)) {
+        pass_repeat_whole(pass);
+    }
     TRY(home_save(pass->sync));
     return exit_code;
 }

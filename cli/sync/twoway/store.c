@@ -6,6 +6,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/status/sync_summary.h"
 #include "cli/tree/copy/folder.h"
+#include "cli/tree/list/remote_index.h"
 #include "cli/sync/twoway/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -141,8 +142,14 @@ static bool removes_file(struct merge_item *item) {
     return merge_is_due(item, true) && item->step == STEP_REMOVE && !item_entry(item)->is_directory;
 }
 
+/* A removal that has failed may still have had its effect. */
 static int remove_file(struct two_way_pass *pass, struct pool_worker *worker, struct merge_item *item) {
-    return remove_listed_version(pass, worker->shoal, item);
+    char name[REMOTE_NAME_SIZE];
+    const int exit_code = remove_listed_version(pass, worker->shoal, item);
+    if (item->survivor && remote_name(pass->up.to, item->survivor, name)) {
+        item->lacks_survivor = shoal_finish(shoal_stat(worker->shoal, name, NULL)) != 0;
+    }
+    return exit_code;
 }
 
 /* A directory goes after its content, and only if all of that has gone. */

@@ -9,6 +9,7 @@
 #include "node/base/time_units.h"
 
 #define MACHINE 0
+#define OTHER_MACHINE 1
 #define SIZE 8
 #define NOTE_SIZE 512
 #define BLOCK_BYTES 512
@@ -258,6 +259,29 @@ static void renames_cross(void) {
         model_fail("the run fails");
     }
     expect_stored("b");
+    world_settle();
+}
+
+static void run_other_machine_once(void) {
+    if (!story.has_edited) {
+        story.has_edited = true;
+        world_interrupt_story((struct run_plot){.machine = OTHER_MACHINE});
+    }
+}
+
+static void removals_cross(void) {
+    begin("after opposite renames, two machines list the folder before either removes a path", 1, NO_WRITER, false);
+    const uint64_t content = oracle_new_content();
+    save_as(MACHINE, "b", content, SIZE);
+    save_as(MACHINE, "c", content, SIZE);
+    share_files(MACHINE);
+    (void)world_run_story((struct run_plot){.machine = OTHER_MACHINE});
+    model_now_ns += NS_PER_SECOND;
+    disk_side.rename("b", "c");
+    world_select(MACHINE);
+    disk_side.rename("c", "b");
+    (void)world_run_story((struct run_plot){.before_call = kill_at_fault, .before_steps = run_other_machine_once});
+    expect(has_met_fault() || has_file(FOLDER, "b"), "a run leaves the folder without the file");
     world_settle();
 }
 
@@ -818,6 +842,7 @@ void stories_run(void) {
     edit_follows_a_download();
     edit_follows_a_put();
     renames_cross();
+    at_each_call(removals_cross);
     download_meets_a_rename(true);
     download_meets_a_rename(false);
     file_returns_to_its_deleted_path();
