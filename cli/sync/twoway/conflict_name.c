@@ -54,6 +54,12 @@ size_t conflict_stem_size(const char *name) {
     return split(name).stem_size;
 }
 
+void conflict_strip_tag(const char *path, char out[PATH_MAX]) {
+    const char *name = sys_base_name(path);
+    const struct name_parts parts = split(name);
+    (void)snprintf(out, PATH_MAX, "%.*s%s", (int)((size_t)(name - path) + parts.stem_size), path, parts.extension);
+}
+
 bool conflict_is_name_for(const char *name, const char *original, const struct digest *digest) {
     const struct name_parts a = split(name), b = split(original);
     char digits[1 + HEX_SIZE(DIGITS / 2)] = "-";

@@ -307,6 +307,7 @@ struct conflict_naming {
 void conflict_name(const char *name, const struct conflict_naming *naming, char out[NAME_MAX + 1]);
 bool conflict_is_name(const char *name);
 size_t conflict_stem_size(const char *name); /* of the start that a name shares with its conflict names */
+void conflict_strip_tag(const char *path, char out[PATH_MAX]);
 /* Whether any machine may have given `name` to the file `original` with this content. */
 bool conflict_is_name_for(const char *name, const char *original, const struct digest *digest);
 

@@ -142,6 +142,16 @@ static bool has_no_row(const struct two_way *sync, const struct tree_entry *entr
            !base_has(&sync->base, BASE_IGNORED_PATH, base_path_key(entry->path));
 }
 
+/* A pass may have given a file its conflict name after a new rule had covered it. */
+static bool had_rule_before_conflict(struct two_way_pass *pass, const struct tree_entry *entry) {
+    char original[PATH_MAX];
+    if (entry->is_directory || !conflict_is_name(sys_base_name(entry->path)) || !has_no_row(pass->sync, entry)) {
+        return false;
+    }
+    conflict_strip_tag(entry->path, original);
+    return !private_is_shared(pass, (struct row_path){entry->path, false}) && has_rule(pass->sync, original, false);
+}
+
 struct namesake_search {
     struct two_way *sync;
     struct key_set new_names, moved_names;
@@ -203,7 +213,7 @@ void places_find_uncovered(struct two_way_pass *pass) {
             key_set_has(&moved_names, key_of_name(entry->path, entry->is_directory)) && has_no_row(sync, entry);
         if (entry->parent->hints.is_kept) {
             entry->hints.is_kept = true;
-        } else if (has_moved || had_rule_before_rename(sync, entry)) {
+        } else if (has_moved || had_rule_before_rename(sync, entry) || had_rule_before_conflict(pass, entry)) {
             entry->hints.is_kept = plan_selects(&pass->up_options.filter, entry) && private_has_content(sync, entry);
         }
     }

@@ -359,6 +359,26 @@ static void conflict_name_is_stored(void) {
     world_settle();
 }
 
+static void ignore_b_once(void) {
+    if (!story.has_edited) {
+        story.has_edited = true;
+        save_as(MACHINE, IGNORE_SHARED_PATH, oracle_new_content(), RULE_B * RULE_SIZE);
+    }
+}
+
+static void rule_precedes_a_conflict_name(void) {
+    begin("a user ignores a file after the run has planned its conflict name", 1, NO_WRITER, false);
+    share_files(MACHINE);
+    save(MACHINE, "b");
+    save(FOLDER, "b");
+    (void)world_run_story((struct run_plot){.before_steps = ignore_b_once});
+    run_later();
+    expect(count_files(MACHINE, ".conflict-") == 1, "the story has no conflict");
+    expect(count_files(FOLDER, ".conflict-") == 0, "a conflict name uncovers an ignored file");
+    world_settle();
+    expect(count_files(FOLDER, ".conflict-") == 1, "the conflict copy stays private without any rule");
+}
+
 /* An empty file cannot have moved, so only this rule protects it. */
 static void directory_is_unreadable(void) {
     begin("a directory is unreadable", 1, NO_WRITER, false);
@@ -848,6 +868,7 @@ void stories_run(void) {
     file_returns_to_its_deleted_path();
     move_waits_for_its_name();
     conflict_name_is_stored();
+    rule_precedes_a_conflict_name();
     directory_is_unreadable();
     for (enum disk_hiding hiding = HIDING_NONE; hiding <= HIDING_MOUNT; hiding++) {
         hidden_file_is_deleted(hiding);
