@@ -60,3 +60,13 @@ syncs "the rules of a conflict copy still apply" 0 '.stored == 0' b
 rm b/.shoalignore.conflict-*
 syncs "and its end uncovers nothing" 0 '.stored == 0 and .removed == 1' b
 is_private
+
+begin rollback Private/
+syncs "a machine is upgraded" 0 '.stored == 0' b
+echo '*.iso' >>a/.shoalignore
+echo Tax/ >>b/.shoalignore
+mkdir b/Tax
+echo b >b/Tax/diary
+old_syncs a b
+syncs "the rules of a conflict during a rollback outlast the second upgrade" 0 '.stored == 0' b
+is_private

@@ -235,7 +235,7 @@ static int check_item(struct two_way_pass *pass, struct merge_item *item, bool h
 int ignore_check_items(struct two_way_pass *pass) {
     const bool warns = !pass->up.is_partial && pass->sync->counts.passes == 0;
     bool has_edits = false;
-    base_put(&pass->sync->base, BASE_RULE_NOTICE, 0, "", 0);
+    notice_upgrade(pass->sync);
     EACH_IGNORE_FILE(file, &pass->sync->ignore.rules) {
         const bool is_shared = ignore_is_rules_path(file->path);
         has_edits |= is_shared && is_edited_here(pass, file);

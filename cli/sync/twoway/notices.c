@@ -11,6 +11,7 @@
 #define NOTICE_SIZE (1 + 2 * PATH_MAX)
 #define NOTICES_MAX 1000
 #define RULE_NOTICE_MS 86400000
+#define UPGRADE_KEY 0
 
 struct notice_visit {
     struct two_way *sync;
@@ -44,7 +45,7 @@ static bool is_gone(const struct two_way *sync, const char *path) {
 static void visit_row(void *ctx, uint64_t key, const uint8_t *value, size_t size) {
     const struct notice_visit *v = ctx;
     const char *path = (const char *)value + 1;
-    if (size < 2 || value[size - 1] != '\0' || strlen(path) + 2 == size) {
+    if (key == UPGRADE_KEY || size < 2 || value[size - 1] != '\0' || strlen(path) + 2 == size) {
         return;
     }
     const char *new_path = path + strlen(path) + 1;
@@ -67,6 +68,16 @@ void notice_each(struct two_way *sync, notice_visitor *visit, void *ctx) {
         base_each(&sync->base, BASE_NOTICE, visit_row, &(struct notice_visit){sync, visit, ctx});
         (void)home_save(sync);
     }
+}
+
+/* Its paths are empty, so release 0.9.0 drops this notice after each pass. */
+void notice_upgrade(struct two_way *sync) {
+    static const uint8_t row[] = {false, '\0', '\0'};
+    base_put(&sync->base, BASE_NOTICE, UPGRADE_KEY, row, sizeof(row));
+}
+
+bool notice_is_upgraded(const struct two_way *sync) {
+    return base_has(&sync->base, BASE_NOTICE, UPGRADE_KEY);
 }
 
 /* ---- ignore rules ------------------------------------------------------------------------------------------------ */

@@ -120,11 +120,11 @@ int private_read_former(struct two_way_pass *pass) {
     return error == 0 ? CLI_DONE : transfer_error(&pass->up, pass->up.from, FORMER_PATH, strerror(error));
 }
 
-/* Release 0.9.0 has also obeyed the conflict copies of the top file. */
+/* Release 0.9.0 has also obeyed the conflict copies of the top file. It may have run again, after a rollback. */
 int private_upgrade(struct two_way_pass *pass) {
     struct two_way *sync = pass->sync;
     struct tree_entries names = {0};
-    if (sync->home < 0 || base_has(&sync->base, BASE_RULE_NOTICE, 0)) {
+    if (sync->home < 0 || notice_is_upgraded(sync)) {
         return CLI_DONE;
     }
     int error = scan_names(sync->root, &names);

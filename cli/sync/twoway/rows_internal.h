@@ -7,7 +7,7 @@
 
 /* A two-way sync stores these in the kinds of row that only a one-way sync uses otherwise. Each release reads those. */
 #define BASE_NOTICE BASE_HALT                  /* see notices.c */
-#define BASE_RULE_NOTICE BASE_HELD             /* likewise; the key 0 shows that private_upgrade has run */
+#define BASE_RULE_NOTICE BASE_HELD             /* likewise */
 #define BASE_HALF_SAVED BASE_STAMPS            /* see cli/sync/half_saved.h */
 #define BASE_UNREADABLE BASE_CLEARED           /* for a directory: since when it may hide moves, or 0 */
 #define BASE_DIRECTORY_PATH BASE_DEVICE        /* see places.c */

@@ -36,6 +36,8 @@ missed_edit_visitor notice_rename; /* takes the sync */
 typedef void notice_visitor(void *ctx, const char *path, const char *new_path);
 void notice_each(struct two_way *sync, notice_visitor *visit, void *ctx); /* between home_enter and home_leave */
 /* The notices about ignore rules. Each prints its warning once. They last for a day, or while a rule has a mistake. */
+void notice_upgrade(struct two_way *sync);
+bool notice_is_upgraded(const struct two_way *sync); /* Release 0.9.0 has not run since that call. */
 void notice_rules(struct two_way *sync, const char *path, const char *text);
 covered_visitor notice_covered;                                              /* takes the sync */
 void notice_kept(struct two_way *sync, const char *path);                    /* only a warning */
