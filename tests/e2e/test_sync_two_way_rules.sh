@@ -522,3 +522,12 @@ if [ -d /proc/self/fdinfo ]; then
     stop b
     ok "a watcher stays out of ignored directories"
 fi
+
+begin legacy
+legacy=$(printf 'K\366ln')
+mkdir "a/$legacy" "b/$legacy"
+echo diary >"a/$legacy/.shoalignore"
+echo b >"b/$legacy/diary"
+must sync --two-way a "$folder"
+is_silent "the rules of a directory whose name is not UTF-8 are readable" b
+is_private

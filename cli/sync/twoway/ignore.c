@@ -99,7 +99,7 @@ static int read_stored_version(struct two_way_pass *pass, const struct tree_entr
     struct ignore_set *rules = &pass->sync->ignore.rules;
     const struct ignore_file *known = ignore_set_find(rules, stored->path, IGNORE_STORED);
     const uint64_t stamp = stamp_of_stored(stamp_of_version(&stored->version));
-    struct stored_record record = {.path = stored->path, .size_max = IGNORE_TEXT_MAX};
+    struct stored_record record = {.path = stored->key, .size_max = IGNORE_TEXT_MAX};
     struct agreed_row row = {0};
     (void)rows_get(&pass->sync->base, rows_key((struct row_path){stored->path, false}), stored->path, &row);
     if (row.stamp[SIDE_STORED] == stamp && ignore_set_find(rules, stored->path, IGNORE_LOCAL)) {
