@@ -60,6 +60,8 @@ has "$kept/d/1" edit
 has "$kept/uploads/new" secret
 holds 'the link is kept' test "$(readlink "$kept/link")" = nowhere
 holds 'the trash is private' test "$(stat -c %a "$kept" "$kept/uploads/new" | xargs)" = '700 600'
+expect 0 'a copy of the home directory' "$SHOAL" put -r "$XDG_STATE_HOME" home/
+holds 'it leaves out the trash' test -z "$("$SHOAL" ls -r home/ | grep uploads)"
 for round in 1 2 3; do
     echo "round $round" >www/d/1
     back -q 2>stderr || fail "round $round"

@@ -176,6 +176,8 @@ static const char *why_unchecked(const struct tree_entry *local) {
     case ENTRY_SPECIAL:
         return "a device, socket or pipe is never stored; skip it with --exclude";
     case ENTRY_NODE:
+    case ENTRY_TWO_WAY:
+    case ENTRY_TRASH:
     case ENTRY_SECRET:
         return "Shoal's own data and secrets are never stored with a tree; keep it, and skip it with --exclude";
     case ENTRY_UNNAMEABLE:

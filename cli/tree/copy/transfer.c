@@ -181,6 +181,8 @@ const char *transfer_state_text(const struct tree_entry *entry) {
         return "the data directory of a Shoal node: left out";
     case ENTRY_TWO_WAY:
         return "the state of a two-way sync: left out";
+    case ENTRY_TRASH:
+        return "the trash of a restore: left out";
     case ENTRY_SECRET:
         if (entry->counterpart) {
             return SECRET_FILE_NOTICE "; the swarm has a file of this name: remove it, and replace the secret";

@@ -74,8 +74,8 @@ static size_t list_places(const struct tree_options *options, char out[PLACES_MA
         state_home_find("trash", "", "", out[0]);
         count += out[0][0] != '\0';
     }
-    (void)snprintf(out[count], PATH_MAX, "%s/shoal-trash-%ju/", parent && parent[0] != '\0' ? parent : "/var/tmp",
-                   (uintmax_t)geteuid());
+    (void)snprintf(out[count], PATH_MAX, "%s/" TRASH_NAME_START "%ju/",
+                   parent && parent[0] != '\0' ? parent : "/var/tmp", (uintmax_t)geteuid());
     count++;
     for (size_t i = 0; i < count; i++) {
         out[i][strlen(out[i]) - 1] = '\0'; /* A final slash would follow a symbolic link. */
@@ -139,23 +139,13 @@ static struct trash_disk measure_disk(int fd) {
     return (struct trash_disk){(uint64_t)st.f_bavail * st.f_frsize, (uint64_t)st.f_blocks * st.f_frsize};
 }
 
-static bool starts_with_time(const char *name) {
-    static const char form[] = "0000-00-00T000000Z";
-    for (size_t i = 0; i < strlen(form); i++) {
-        if (form[i] == '0' ? name[i] < '0' || name[i] > '9' : name[i] != form[i]) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void expire(int place) {
     struct tree_entries names = {0};
     (void)scan_names(place, &names);
     for (size_t i = 0; i < names.count; i++) {
         char oldest[TRASH_TIME_SIZE];
         const char *name = names.all[i]->path;
-        if (!starts_with_time(name)) {
+        if (!only_copy_is_run_name(name)) {
             continue;
         }
         tree_trash_name_time(saturating_sub(sys_wall_ms(), only_copy_trash_days(measure_disk(place)) * DAY_MS), oldest);

@@ -18,6 +18,7 @@
 #include "cli/tree/disk/safe_path.h"
 #include "cli/tree/disk/secret_file.h"
 #include "cli/tree/disk/volume_probe.h"
+#include "cli/tree/plan/only_copy.h"
 #include "crypto/check.h"
 #include "node/system/kernel.h"
 #include "node/system/libc.h"
@@ -103,6 +104,8 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
         entry->state = ENTRY_NOT_WALKED;
     } else if (strcmp(name, TWO_WAY_HOME) == 0 && faccessat(at, TWO_WAY_HOME "/" TWO_WAY_BASE, F_OK, 0) == 0) {
         entry->state = ENTRY_TWO_WAY;
+    } else if (entry->is_directory && only_copy_is_in_trash(above, name)) {
+        entry->state = ENTRY_TRASH;
     } else if (entry->is_directory && params->one_file_system && entry->device != entries->all[0]->device) {
         entry->state = ENTRY_MOUNT;
     }

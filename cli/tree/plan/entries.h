@@ -16,6 +16,7 @@ enum entry_state {
     ENTRY_UNSUPPORTED, /* a stored symbolic link that the local file system cannot hold */
     ENTRY_NODE,        /* the data directory of a node */
     ENTRY_TWO_WAY,     /* the directory in which a two-way sync keeps its base and its trash */
+    ENTRY_TRASH,       /* a directory in the trash of a restore */
     ENTRY_SECRET,      /* a local file with one of Shoal's own secrets */
     ENTRY_VANISHED,    /* it was removed from the source during the run */
     ENTRY_UNREADABLE,  /* see `error` */

@@ -1,10 +1,15 @@
 /* See only_copy.h. */
 #include "cli/tree/plan/only_copy.h"
 
+#include <string.h>
+
 #include "cli/tree/plan/file_time.h"
 #include "cli/tree/plan/past.h"
 #include "crypto/minmax.h"
+#include "crypto/prefix.h"
+#include "node/system/libc.h"
 
+#define TRASH_IN_STATE "shoal/trash"
 #define NEARLY_FULL_SHARE 10 /* Less than this part of the disk is free. */
 #define RESERVE_SHARE 20
 #define RESERVE_BYTES_MAX ((uint64_t)1 << 30)
@@ -52,6 +57,22 @@ uint64_t only_copy_mark(const struct plan_input *in, const struct tree_plan *pla
         }
     }
     return count;
+}
+
+bool only_copy_is_run_name(const char *name) {
+    static const char form[] = "0000-00-00T000000Z";
+    for (size_t i = 0; i < strlen(form); i++) {
+        if (form[i] == '0' ? name[i] < '0' || name[i] > '9' : name[i] != form[i]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool only_copy_is_in_trash(const struct tree_entry *above, const char *name) {
+    const size_t size = strlen(above->path), state_size = strlen(TRASH_IN_STATE);
+    const bool is_in_state = size >= state_size && strcmp(above->path + size - state_size, TRASH_IN_STATE) == 0;
+    return (is_in_state || starts_with(sys_base_name(above->path), TRASH_NAME_START)) && only_copy_is_run_name(name);
 }
 
 unsigned only_copy_trash_days(struct trash_disk disk) {
