@@ -9,8 +9,9 @@
 #include "simnet/world/partial_faults.h"
 
 #define SOON_MS 20000
-#define PROBED_MS 45000  /* More than the longest pause between two probes for a direct path. */
-#define FAILOVER_MS 3000 /* Less than NET_STALL_MS, so that the TCP timeout cannot cause the failover. */
+#define PROBED_MS 45000        /* More than the longest pause between two probes for a direct path. */
+#define FAILOVER_MS 3000       /* Less than NET_STALL_MS, so that the TCP timeout cannot cause the failover. */
+#define CHANGE_OF_PATH_MS 2500 /* Less than PEERS_DETOUR_MS. */
 #define NARROW_BYTES_PER_MS 400
 #define FILE_SIZE 3000000
 #define PACKET_MAX 1400
@@ -477,6 +478,30 @@ void scenario_relay_old_session(struct script *s) {
     fixture_start_workload(d);
     expect_path(d, 1, 3, PATH_CALLBACK, 2 * PROBED_MS);
     expect_transfer(d, 1, 3, "through a firewall");
+    fixture_end(d);
+}
+
+static bool has_left_direct_path(const void *ctx) {
+    const struct wanted_path *w = ctx;
+    const struct peers_connection way = way_of(w->sim_fixture, w->from, w->to);
+    return !way.open || way.path != PATH_DIRECT;
+}
+
+/* Each pair notices a closed port at another time, so pauses between two paths would add up. Nodes 3 and 4 cannot call
+ * each other back, and node 2 is no relay either. */
+void scenario_relay_old_sessions(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .replicas = 3, .bits = 3, .detours = true});
+    const struct wanted_path pair = {.sim_fixture = d, .from = 3, .to = 4};
+    fixture_run_for(d, 2 * PEERS_UNUSED_MS); /* The bulk lanes close. */
+    script_log(s, "firewalls in front of nodes 2 to 4 block new connections only");
+    for (uint32_t host = 2; host <= 4; host++) {
+        sim_host_set_router(fixture_host(d, host), host);
+    }
+    script_require(s, needed_nodes(d, 1) == HOST(1), "the status has checked the ports");
+    (void)fixture_send(d, 3, USER_PUT, "file", FILE_SIZE, CLIENT_ANY);
+    script_require(s, fixture_run_until(d, SOON_MS, has_left_direct_path, &pair), "node 3 notices the firewall");
+    expect_path(d, 3, 4, PATH_RELAYED, CHANGE_OF_PATH_MS);
     fixture_end(d);
 }
 
