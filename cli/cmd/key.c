@@ -758,9 +758,9 @@ const struct cli_command command_key = {
     .options = options,
     .description =
         "A new key has no rights. Without options, 'allow' grants reading and writing, and 'deny' takes all\n"
-        "rights. The bucket '*' means all buckets. Each command replaces earlier rules for the same or a\n"
-        "longer prefix, and the rule with the longest matching prefix applies. A denial overrides ownership,\n"
-        "ACLs and bucket policies.\n\n"
+        "rights. Each changes only the rights that it names, for its prefix and all longer ones: after\n"
+        "'allow', take back writing with 'deny --write'. The bucket '*' means all buckets. The rule with the\n"
+        "longest matching prefix applies. A denial overrides ownership, ACLs and bucket policies.\n\n"
         "'import' stores a key that you have chosen, or that another server has issued. It reads the secret\n"
         "key from standard input. Repeating an import changes nothing.\n\n"
         "'rotate' replaces the secret key and prints the new one. The access key and the rights stay.\n"

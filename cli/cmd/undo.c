@@ -82,8 +82,16 @@ static int find_earlier(struct cli_args *args, struct undo_command *c, bool *ret
     return exit_code;
 }
 
+/* The entry of a folder may be restored by name, but users expect more of that. */
+static void warn_of_folder(struct cli_args *args) {
+    if (args->operand_count == 1 && names_is_folder(args->operands[0]) && !cli_given(args, "version")) {
+        cli_warning("undo %s: the files in this folder are not restored: use 'shoal undo -r'", args->operands[0]);
+    }
+}
+
 static int undo_files(struct cli_args *args, struct undo_command *c) {
     bool is_current = false;
+    warn_of_folder(args);
     if (cli_given(args, "at")) {
         TRY(find_earlier(args, c, &is_current));
     }

@@ -421,17 +421,18 @@ static void print_next_steps(const struct setup *s) {
     puts("  Use it without sudo: sudo usermod -aG " SYSTEM_NODE_USER " $USER (then log in again)");
 }
 
-/* Whether an existing node is new to this machine, and may wait for a member to confirm its move. */
-static bool may_await_vouch(const struct setup *s, const struct shoal_swarm *swarm) {
-    if (s->had_node || s->given.joining) {
-        return false;
-    }
+static bool misses_a_member(const struct shoal_swarm *swarm) {
     for (size_t i = 0; i < swarm->node_count; i++) {
         if (!swarm->nodes[i]->reachable && swarm->nodes[i]->state != SHOAL_NODE_GONE) {
             return true;
         }
     }
     return false;
+}
+
+/* Whether an existing node is new to this machine, and may wait for a member to confirm its move. */
+static bool may_await_vouch(const struct setup *s, const struct shoal_swarm *swarm) {
+    return !s->had_node && !s->given.joining && misses_a_member(swarm);
 }
 
 /* The node's own response shows that it serves, and to which swarm it belongs. */
@@ -462,6 +463,8 @@ static bool confirm(const struct setup *s) {
         printf("A moved node waits until the other members confirm the move, and not all are reachable yet. If one is\n"
                "down, the node may need 'shoal vouch': see 'sudo shoal status -d \"%s\"'.\n",
                s->dir);
+    } else if (is_last && s->given.joining && misses_a_member(reading.swarm)) {
+        puts("It has not reached all members yet. In a few seconds, check the swarm with 'sudo shoal status'.");
     } else if (is_last && reading.swarm->tolerance) {
         const char *remedy = reading.swarm->tolerance_remedy;
         printf("For now, the swarm %s%s%s.\n", reading.swarm->tolerance, remedy[0] != '\0' ? "; " : "", remedy);

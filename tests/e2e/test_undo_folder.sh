@@ -124,3 +124,11 @@ grep -q "were not removed: use 'shoal rm -r --now'" stderr || fail "it seems to 
 must rm -r --now "$folder"
 refused 3 "" "an undo after the advised command" "$SHOAL" undo -r --since @0 "$folder"
 ok "rm --now of a folder's own entry tells how to erase its removed files"
+
+begin flat/letters/
+must rm -r "$folder"
+must undo "$folder"
+grep -q "are not restored: use 'shoal undo -r'" stderr || fail "it seems to have restored the files: $(cat stderr)"
+must undo -r "$folder"
+[ "$("$SHOAL" ls -r "$folder" | grep -vc '/$')" -gt 0 ] || fail "the advised command restores no file"
+ok "undo of a folder's own entry tells how to restore its files"

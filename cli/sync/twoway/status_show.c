@@ -127,7 +127,8 @@ static void print_advice(enum sync_problem kind, const char *directory, const ch
         puts("  Free some space. To keep a directory off this machine, add its path to " IGNORE_OWN_PATH ",");
         puts("  sync once, and then delete it here.");
     } else if (kind == SYNC_CONFLICT) {
-        puts("  Each is one of two versions of a file. Keep the right one, and delete the other.");
+        puts("  Each is another version of the file beside it. Copy the changes that you need to that file,");
+        puts("  and then delete the conflict copy.");
     } else if (kind == SYNC_RENAME) {
         puts("  Copy your changes to the new name, and delete the old one.");
     }

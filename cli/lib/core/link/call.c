@@ -168,7 +168,9 @@ static void give_up(struct client_call *call, int status, const char *message) {
     } else if (status == ERR_CLOSED) {
         client_op_fail(op, status, "%s: the node closed the connection; check its log", subject_of(call, subject));
     } else if (status == ERR_TIMEOUT && op->client->remote) {
-        client_op_fail(op, status, "%s: timeout: no node responded; check the network, firewalls and the nodes' logs",
+        client_op_fail(op, status,
+                       "%s: timeout: no node responded; check the network and firewalls, and run 'shoal status' on a "
+                       "node, because one without a quorum admits no client",
                        subject_of(call, subject));
     } else if (status == ERR_TIMEOUT) {
         client_op_fail(op, status, "%s: timeout: the node did not respond; check its log", subject_of(call, subject));
