@@ -7,6 +7,9 @@
 #include "tests/sync/two_way/oracle.h"
 
 static bool is_private[MODEL_DISKS][ORACLE_CONTENTS_MAX], was_stored[ORACLE_CONTENTS_MAX];
+/* The uncovered path that a content has left during the present run, which may already be storing it under that name.
+ */
+static char left_path[MODEL_DISKS][ORACLE_CONTENTS_MAX][MODEL_PATH_SIZE];
 
 void privacy_reset(void) {
     memset(is_private, 0, sizeof(is_private));
@@ -85,6 +88,9 @@ static const struct model_file *find_same(const struct model_listing *listing, c
 
 void privacy_run_begins(size_t machine) {
     static struct model_listing disk;
+    for (size_t content = 0; content < ORACLE_CONTENTS_MAX; content++) {
+        left_path[machine][content][0] = '\0';
+    }
     world_list(machine, &disk);
     for (const struct model_file *f = disk.files; f < disk.files + disk.count; f++) {
         if (is_watched(f) && are_copies_covered(&disk, f)) {
@@ -100,6 +106,9 @@ void privacy_side_changed(size_t side, const struct model_listing *before) {
     world_list(side, &after);
     for (const struct model_file *f = before->files; f < before->files + before->count; f++) {
         has_lost_own_rules |= is_own_rules(f) && !find_same(&after, f);
+        if (side != FOLDER && is_watched(f) && !is_private[side][f->content] && !find_same(&after, f)) {
+            memcpy(left_path[side][f->content], f->path, MODEL_PATH_SIZE);
+        }
     }
     for (const struct model_file *f = after.files; f < after.files + after.count; f++) {
         const struct model_file *old = find_same(before, f);
@@ -117,7 +126,8 @@ void privacy_check_stored(const struct model_file *file) {
     if (!is_of_user(file) || file->content >= ORACLE_CONTENTS_MAX || was_stored[file->content]) {
         return;
     }
-    if (is_private[world_machine()][file->content]) {
+    const size_t machine = world_machine();
+    if (is_private[machine][file->content] && strcmp(left_path[machine][file->content], file->path) != 0) {
         model_fail("%s is stored as %" PRIu64 ", although it was ignored here", file->path, file->content);
     }
     if (is_shared_rules(file) && has_mistake(file)) {
