@@ -4,6 +4,7 @@
 #   SHOAL=PROGRAM sh tests/compat/make_fixtures.sh tests/compat/RELEASE
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/../e2e/lib.sh"
+e2e=$(realpath "$(dirname "$0")/../e2e")
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/clients_lib.sh"
 out=$(mkdir -p "${1:?the directory of the fixture set}" && cd "$1" && pwd)

@@ -5,6 +5,7 @@
 #   SHOAL=OLD_PROGRAM TOOLS=build/dev sh tests/compat/make_interrupted.sh tests/compat/RELEASE
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/../e2e/lib.sh"
+e2e=$(realpath "$(dirname "$0")/../e2e")
 . "$(dirname "$0")/lib.sh"
 out=$(cd "${1:?the directory of the fixture set}" && pwd)
 tar -xJf "$out/founded.tar.xz" -C "$work"

@@ -9,7 +9,7 @@ is_passing() {
 }
 
 export IS_REPAIRED=1 # The stored check reads this variable.
-unpack "$compat/0.9.0/rules.tar.xz"
+unpack "$compat/${FIXTURE_SET:-0.9.0}/rules.tar.xz"
 start_unpacked
 shoal 1 bucket --json stat published | jq -e '.public and .expire_days == 7' >/dev/null || fail "the bucket's rules differ"
 expect 0 "the settings recognize their own rules" shoal 1 bucket set published public=no expire=never

@@ -29,3 +29,10 @@ ok "a client of 0.8.0 is refused"
 /usr/bin/python3 "$compat/socket_exchange.py" replay "$work/1" "$compat/0.9.0/socket.json" ||
     fail "the node responds differently to a client of 0.9.0"
 ok "a client of 0.9.0 is served"
+stop_unpacked
+
+unpack "$compat/0.10.0/stopped.tar.xz"
+start_unpacked
+/usr/bin/python3 "$compat/socket_exchange.py" replay "$work/1" "$compat/0.10.0/socket.json" ||
+    fail "the node responds differently to a client of 0.10.0"
+ok "a client of 0.10.0 is served"
