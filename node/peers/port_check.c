@@ -7,6 +7,7 @@
 
 #define KNOWN_PER_MEMBER_MS 100 /* All members check the same few, so a large swarm keeps its results longer (I14). */
 #define CONNECT_MS 200          /* beyond the expected time */
+#define OVERLOADED_PAUSE_MS 5000
 
 static void conclude(struct peer *peer, bool is_closed) {
     peer->port.is_closed = is_closed;
@@ -73,22 +74,36 @@ static bool is_overloaded(const struct peer *peer) {
     return overload_is_slow(peer) || peer->peers->overload.stall_ms >= OVERLOAD_SLOW_MS;
 }
 
-bool peers_check_port(struct peers *p, uint32_t node) {
-    struct peer *peer = peer_find(p, node);
+static bool has_direct_session(const struct peer *peer) {
     const struct link *control = peer_open_link(peer, LANE_CONTROL);
+    return control && control->path == PATH_DIRECT;
+}
+
+static bool is_known(const struct peer *peer, uint64_t now) {
+    return now < peer->port.known_ms + KNOWN_PER_MEMBER_MS * members_count(peer->peers->members);
+}
+
+bool peers_check_port(struct peers *p, uint32_t node, bool is_essential) {
+    struct peer *peer = peer_find(p, node);
     const uint64_t now = clock_now_ms(p->params.clock);
-    if (!control || control->path != PATH_DIRECT) {
-        return false;
-    }
-    struct peer_port *port = &peer->port;
-    if (now < port->known_ms + KNOWN_PER_MEMBER_MS * members_count(p->members)) {
+    if (!has_direct_session(peer) || is_known(peer, now)) {
         return false;
     }
 
+    struct peer_port *port = &peer->port;
     if (port->check) {
         watch_deadline(peer, now);
-    } else if (!is_overloaded(peer)) {
-        begin_check(peer, control);
+    } else if (!is_overloaded(peer) || (is_essential && now >= port->dialled_ms + OVERLOADED_PAUSE_MS)) {
+        begin_check(peer, peer_open_link(peer, LANE_CONTROL));
     }
     return port->check && !(port->is_closed && port->is_overdue);
+}
+
+uint64_t peers_port_unchecked_ms(const struct peers *p, uint32_t node) {
+    const struct peer *peer = peer_find(p, node);
+    const uint64_t now = clock_now_ms(p->params.clock);
+    if (!has_direct_session(peer) || is_known(peer, now) || peer->port.is_closed) {
+        return 0;
+    }
+    return now - peer->port.known_ms;
 }

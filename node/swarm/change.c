@@ -23,6 +23,8 @@
 #define CHANGE_ATTEMPTS_MAX 4
 #define CHANGE_CENSUSES_MAX 10 /* a group in the middle of an election will soon have a leader */
 #define CHANGE_CENSUS_PAUSE_MS 1000
+#define CHANGE_POLLS_MAX 10 /* for the result of a port check */
+#define CHANGE_POLL_PAUSE_MS 1000
 #define CHANGE_WAITS_MAX 30 /* waits for the local table, or a member's ping, to reach the root group's epoch */
 #define CHANGE_WAIT_MS 100  /* the length of each wait */
 #define GROUP_NAMES_SIZE 256
@@ -42,9 +44,10 @@ struct change {
     bool decided; /* the root group has applied it */
     bool replied; /* the client has its response, and the change only waits for its last callback */
     bool current; /* this node has the table that the root group returned, or a newer one */
-    uint32_t attempts, censuses, waits;
+    uint32_t attempts, censuses, waits, polls;
+    uint64_t began_ms;
     struct facts facts;              /* for a change that takes a member away */
-    struct timer timer;              /* for the next census, or the next read of the table */
+    struct timer timer;              /* for the next census, poll, or read of the table */
     struct member row;               /* the target's row, on which the decision is based */
     struct member_settings settings; /* for CLIENT_SET */
     struct {
@@ -427,6 +430,34 @@ static void keep_facts(struct change *c, struct facts *facts) {
     *facts = (struct facts){0};
 }
 
+static void facts_received(void *ctx, struct facts *facts);
+
+static void poll_fire(struct timer *timer) {
+    struct change *c = CONTAINER(timer, struct change, timer);
+    if (c->roster->state == ROSTER_RUNNING) {
+        c->polls++;
+        roster_facts(c->roster, facts_received, c);
+    }
+}
+
+/* Starts the change again later, if it relies on a port that no check has found open since the request (I22). */
+static bool check_pending_ports(struct change *c) {
+    const struct roster *r = c->roster;
+    const uint64_t now_ms = clock_now_ms(r->params.clock);
+    if (!nat_assume_closed(r, now_ms - c->began_ms, &c->facts) || !nat_lacks_open_relay(r, &c->facts, domain_of(c))) {
+        return true;
+    }
+    if (c->polls < CHANGE_POLLS_MAX) {
+        c->timer.fire = poll_fire;
+        timer_start(r->params.timers, &c->timer, now_ms + CHANGE_POLL_PAUSE_MS);
+    } else {
+        finish(c, ERR_REFUSED,
+               "%s may be the only relay, because the check of another node's port has no result; retry in a moment",
+               c->subject);
+    }
+    return false;
+}
+
 /* Refuses a change that would take away the only relay of some nodes. */
 static bool check_relay(struct change *c) {
     char remedy[PHRASE_SIZE] = "";
@@ -436,9 +467,15 @@ static bool check_relay(struct change *c) {
     const uint32_t listed = nat_dependants(c->roster, domain_of(c));
     const uint32_t reported = nat_reported_dependants(c->roster, &c->facts, domain_of(c));
     if (listed == 0 && reported == 0) {
-        return true;
+        return check_pending_ports(c);
     }
     nat_advise(c->roster, &c->facts, remedy);
+    if (listed == 0 && nat_lacks_open_relay(c->roster, &c->facts, (struct member_domain){0})) {
+        finish(c, ERR_REFUSED,
+               "no relay accepts connections, so the other nodes may not reach each other without %s; %s", c->subject,
+               remedy);
+        return false;
+    }
     finish(c, ERR_REFUSED, "%s is the only relay, and %" PRIu32 " nodes cannot reach each other without it; %s",
            c->subject, MAX(listed, reported), remedy);
     return false;
@@ -671,6 +708,7 @@ static struct change *change_new(struct roster *r, enum client_action action, ui
     CHECK(c && action < CLIENT_ACTIONS);
     c->roster = r;
     c->attempts = 1;
+    c->began_ms = clock_now_ms(r->params.clock);
     c->action = action;
     c->target = target ? target : r->swarm.self;
     c->ctx = ctx;

@@ -75,7 +75,8 @@
     X(OUTSIDER, "as OTHER_HISTORY, but `other` is gone, or 0 for an unknown node; it connects from `text`")         \
     X(OUTDATED, "`node` runs a program that is too old for the responding node")                                    \
     X(YIELDING, "old versions may free `value` bytes of `node` beyond USABLE, and `other` beyond METADATA_SPACE")   \
-    X(UNDIALLED, "`node` cannot open a connection to member `other`, which runs and has an address")
+    X(UNDIALLED, "`node` cannot open a connection to member `other`, which runs and has an address")                \
+    X(UNCHECKED, "`node` has no present result for the port of member `other`, which was open `value` ms ago")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -14,6 +14,7 @@
 #define NOTICED_MS 60000 /* The manual promises that for a forwarded port. */
 #define SETTLED_MS 120000
 #define MOMENT_MS 600 /* for which a port check of these few nodes is valid */
+#define STALL_MS 4000
 #define FILE_SIZE 100000
 #define PUT_TRIES 4
 #define ROUNDS 12
@@ -283,6 +284,36 @@ void scenario_homes_port_closes(struct script *s) {
     run_for(&h, SOON_MS);
     script_expect(s, may_stop(&h, 3, 1), "a port that has opened again does not count");
     fixture_end(h.d);
+}
+
+/* Node 3 has no result for the port of node 2 within the wait of a poll: its check is slow, or does not begin. */
+static void judge_unchecked_port(struct script *s, bool is_far, enum client_action action) {
+    struct homes h;
+    form(&h, s, 3, (const enum home_kind[]){HOME_MAPPED, HOME_MAPPED, HOME_CLOSED});
+    expect_settled(&h, SETTLED_MS, "the joins");
+    fixture_wait_healthy(h.d);
+    for (uint32_t host = 1; is_far && host <= 3; host++) {
+        fixture_add_latency(h.d, host, true);
+    }
+    for (int i = 0; i < 2; i++) {
+        const bool closes = i == 1;
+        run_for(&h, SOON_MS);
+        set_open(&h, 2, !closes);
+        if (!is_far) {
+            fixture_pause(h.d, STALL_MS);
+        }
+        run_for(&h, MOMENT_MS);
+        const int rc = fixture_member(h.d, 3, action, node_of(&h, 1)->number, true);
+        script_expect(s, closes || rc == 0, "one of two open homes may not leave");
+        script_expect(s, !closes || rc == ERR_REFUSED, "the only open home may leave");
+    }
+    fixture_abandon(h.d);
+}
+
+void scenario_homes_check_pending(struct script *s) {
+    judge_unchecked_port(s, true, CLIENT_MAY_DRAIN);
+    judge_unchecked_port(s, true, CLIENT_MAY_STOP);
+    judge_unchecked_port(s, false, CLIENT_MAY_STOP);
 }
 
 /* Nodes 1 and 2 share a LAN, and call node 3 back. No pair needs a relay. */

@@ -145,6 +145,7 @@
     X(homes_further_address, "homes-further-address", "a new node reaches its inviter only at a further address")      \
     X(homes_nights, "homes-nights", "I12, the routers of three homes get new addresses in turn")                       \
     X(homes_port_closes, "homes-port-closes", "I22, a port closes while its sessions stay open")                       \
+    X(homes_check_pending, "homes-check-pending", "I22, a port without a result of its check is no relay")             \
     X(homes_relay_lost, "homes-relay-lost", "I12, another home takes over from the only open one")                     \
     X(homes_one_lan, "homes-one-lan", "I22, two closed nodes that dial each other need no relay")                      \
     X(homes_move_in, "homes-move-in", "I12, nodes with outer addresses move to one LAN")                               \

@@ -37,8 +37,8 @@ renumber_in_turn() {
     done
 }
 
-may_not_stop() { # N MEMBER
-    ! shoal "$1" ok-to-stop "$2" >"$work/refusal" 2>&1 && grep -q 'only relay' "$work/refusal"
+may_not_stop() { # N MEMBER [CAUSE]
+    ! shoal "$1" ok-to-stop "$2" >"$work/refusal" 2>&1 && grep -q "${3:-is the only relay}" "$work/refusal"
 }
 
 restart() { # N [OPTION...]
@@ -65,6 +65,9 @@ ok "both homes get new addresses in turn"
 
 close_port 2
 wait_for 60 "ok-to-stop notices the closed port" may_not_stop 3 1
+close_port 1
+wait_for 60 "ok-to-stop notices that no port is open" may_not_stop 3 3 'no relay accepts connections'
+forward_port 1
 forward_port 2
 await_addresses
 ok "a port that has closed does not count, although its sessions are open"

@@ -175,6 +175,27 @@ struct nat_relays nat_open_relays(const struct roster *r, const struct facts *fa
     return relays;
 }
 
+bool nat_lacks_open_relay(const struct roster *r, const struct facts *facts, struct member_domain except) {
+    const struct nat_relays open = nat_open_relays(r, facts, except);
+    return open.count == 0 && open.dependants > 0;
+}
+
+/* A member that the others can dial needs no relay, so distance or overload alone causes no doubt. */
+bool nat_assume_closed(const struct roster *r, uint64_t age_max_ms, struct facts *facts) {
+    bool has_assumed = false;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        struct fact *fact = &facts->items[i];
+        if (fact->kind != FACT_UNCHECKED || fact->value <= age_max_ms) {
+            continue;
+        }
+        if (is_listed_behind_nat(r, fact->node) || is_undialled(facts, 0, fact->node)) {
+            fact->kind = FACT_UNDIALLED;
+            has_assumed = true;
+        }
+    }
+    return has_assumed;
+}
+
 /* Every response has a FACT_USABLE. */
 uint32_t nat_find_silent(const struct roster *r, const struct facts *facts, struct member_domain except) {
     uint32_t silent = 0;

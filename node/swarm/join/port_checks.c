@@ -23,6 +23,10 @@ static bool may_relay(const struct roster *r, const struct member *row) {
     return members_count(r->members) >= MEMBERS_WITH_RELAY && row->state != MEMBER_GONE && !member_behind_nat(row);
 }
 
+static bool may_relay_now(const struct roster *r, const struct member *row) {
+    return may_relay(r, row) && peers_alive(r->params.peers, row->node);
+}
+
 /* A large swarm depends on one relay only if nearly all its ports are closed. Its ordinary dials show the first of
  * them, so it makes no others until then (I19). */
 static bool needs_checks(const struct roster *r) {
@@ -34,19 +38,21 @@ static bool needs_checks(const struct roster *r) {
             (connection.path != PATH_DIRECT || connection.has_closed_port)) {
             return true;
         }
-        count += may_relay(r, row) && peers_alive(r->params.peers, row->node);
+        count += may_relay_now(r, row);
     }
     return count <= NAT_RELAYS_MAX;
 }
 
 /* All nodes check the same few. Returns whether a result is pending. */
 static bool check_relays(const struct roster *r) {
+    const struct member *own = members_find(r->members, r->swarm.self);
+    const bool is_essential = own && member_behind_nat(own);
     bool is_pending = false;
     unsigned count = 0;
     for (size_t i = 0; i < members_count(r->members) && count < NAT_RELAYS_MAX; i++) {
         const struct member *row = members_at(r->members, i);
-        if (may_relay(r, row) && peers_alive(r->params.peers, row->node)) {
-            is_pending |= peers_check_port(r->params.peers, row->node);
+        if (may_relay_now(r, row)) {
+            is_pending |= peers_check_port(r->params.peers, row->node, is_essential);
             count++;
         }
     }
@@ -106,6 +112,22 @@ static bool cannot_dial(const struct roster *r, uint32_t node) {
     return connection.path != PATH_DIRECT || connection.has_closed_port;
 }
 
+static void add_unchecked(const struct roster *r, struct facts *out) {
+    unsigned count = 0;
+    for (size_t i = 0; i < members_count(r->members) && count < NAT_RELAYS_MAX; i++) {
+        const struct member *row = members_at(r->members, i);
+        if (!may_relay_now(r, row)) {
+            continue;
+        }
+        count++;
+        const uint64_t age_ms = peers_port_unchecked_ms(r->params.peers, row->node);
+        if (age_ms > 0) {
+            facts_add(out, &(const struct fact){
+                               .kind = FACT_UNCHECKED, .node = r->swarm.self, .value = age_ms, .other = row->node});
+        }
+    }
+}
+
 void port_checks_add_facts(const struct roster *r, struct facts *out) {
     unsigned count = 0;
     for (size_t i = 0; i < members_count(r->members) && count < NAT_RELAYS_MAX; i++) {
@@ -114,5 +136,8 @@ void port_checks_add_facts(const struct roster *r, struct facts *out) {
             facts_add(out, &(const struct fact){.kind = FACT_UNDIALLED, .node = r->swarm.self, .other = row->node});
             count++;
         }
+    }
+    if (needs_checks(r)) {
+        add_unchecked(r, out);
     }
 }

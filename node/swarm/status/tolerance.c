@@ -443,7 +443,8 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
         remedy_print(remedy,
                      (struct remedy){.kind = REMEDY_RESCUE, .in_place = facts_find(facts, FACT_RESCUE, 0) != NULL});
     } else if (has_spare_replicas) {
-        phrase_add(remedy, "some nodes depend on one relay: ");
+        const bool has_none = nat_lacks_open_relay(r, facts, (struct member_domain){0});
+        phrase_add(remedy, "%s: ", has_none ? "no relay accepts connections" : "some nodes depend on one relay");
         nat_advise(r, facts, remedy);
     } else if (stalled && (unreachable == 0 || facts_find(facts, FACT_STALLED, unreachable))) {
         phrase_add(remedy, "%s: ", stalled->text);
