@@ -6,17 +6,18 @@
 . "$(dirname "$0")/unequal_lib.sh"
 
 takes_file() { # NAME
-    put 1 "$work/more" "$1" >/dev/null 2>&1
+    put 1 "$work/more" "$1" >/dev/null 2>"$work/refusal"
 }
 
+# A refused put frees its chunks a few seconds later, so a repeated one may fit.
 fill() { # FOLDER
     local count=0
     while random_file "$work/more" $((4 * mib)) && takes_file "$1/$count"; do
         count=$((count + 1))
         [ $count -lt 40 ] || fail "the swarm accepts more than it can keep two copies of"
     done
-    run put 1 "$work/more" "$1/last"
-    grep -q "disk full.*shoal status.*shoal rm --now.*add the nodes" "$work/stderr" || fail "the refusal names no remedies"
+    grep -q "disk full.*shoal status.*shoal rm --now.*add the nodes" "$work/refusal" ||
+        fail "the refusal names no remedies: $(cat "$work/refusal")"
     shows 1 '.members[1].replicas == 17' || fail "the small node has given up replicas"
 }
 
