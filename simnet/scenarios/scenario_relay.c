@@ -505,6 +505,20 @@ void scenario_relay_old_sessions(struct script *s) {
     fixture_end(d);
 }
 
+/* With two arcs, most pairs share no group. Each may need the other as its relay after a port has closed. */
+void scenario_relay_few(struct script *s) {
+    const uint32_t hidden = 7;
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = hidden, .bits = 1, .behind_nat = HOST(hidden), .detours = true});
+    fixture_run_for(d, 3 * PEERS_UNUSED_MS);
+    for (uint32_t from = 1; from < hidden; from++) {
+        for (uint32_t to = from + 1; to < hidden; to++) {
+            script_expect(s, way_of(d, from, to).open, "node %" PRIu32 " has left node %" PRIu32, from, to);
+        }
+    }
+    fixture_end(d);
+}
+
 /* Node 3 never learns that the session from node 2 has ended, as when a proxy answers its keepalives. */
 void scenario_relay_dead_session(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .detours = true});

@@ -423,6 +423,7 @@
     X(relay_detour, "relay-detour", "a broken path and a firewall between nodes that have addresses")                  \
     X(relay_needed, "relay-needed", "I22, of two published addresses only one can be dialled")                         \
     X(relay_old_session, "relay-old-session", "a firewall that keeps established sessions and blocks new ones")        \
+    X(relay_few, "relay-few", "a few possible relays stay connected to each other")                                    \
     X(relay_old_sessions, "relay-old-sessions", "two nodes behind such firewalls take a relay at once")                \
     X(relay_dead_session, "relay-dead-session",                                                                        \
       "a node behind a new firewall keeps a dead session of a restarted peer")                                         \
