@@ -91,7 +91,6 @@ static void warn_of_folder(struct cli_args *args) {
 
 static int undo_files(struct cli_args *args, struct undo_command *c) {
     bool is_current = false;
-    warn_of_folder(args);
     if (cli_given(args, "at")) {
         TRY(find_earlier(args, c, &is_current));
     }
@@ -100,6 +99,7 @@ static int undo_files(struct cli_args *args, struct undo_command *c) {
         TRY(batch_run_operands(args, &(const struct batch_params){.change = shoal_restore, .check = check_operand},
                                &c->how));
     }
+    warn_of_folder(args);
     if (isatty(STDERR_FILENO) == 1) {
         fprintf(stderr, "restored %d file%s%s\n", count, count == 1 ? "" : "s",
                 is_current ? "; the version of that time is current" : "");
