@@ -139,7 +139,7 @@ export function openEditor(title, read, shownPart, formFor) {
             confirm: 'Save',
             submit: async (values, close) => {
                 if (JSON.stringify(shownPart(await read())) !== JSON.stringify(shownPart(shown))) {
-                    throw new Error('another client has changed this meanwhile, so nothing was saved; open the form again');
+                    throw new Error('another client has changed this meanwhile; nothing was saved, so reopen the form');
                 }
                 await submit(values, close);
             },
