@@ -9,6 +9,7 @@
 
 #include "cli/sync/base_file.h"
 #include "cli/sync/twoway/internal.h"
+#include "cli/sync/twoway/status_internal.h"
 #include "node/base/codec.h"
 #include "tests/unit/test.h"
 
@@ -375,6 +376,17 @@ TEST(a_base_of_format_1_keeps_its_identities) {
     assert_int_equal(size, sizeof("Private") + sizeof(uint64_t));
     assert_string_equal((const char *)gone, "Private");
     base_release(&base);
+}
+
+TEST(a_base_of_format_1_keeps_the_mark_of_its_upgrade) {
+    struct two_way sync = {0};
+    assert_true(base_file_read(AT_FDCWD, SOURCE_TOP "/tests/compat/sync-base-1-places/base", &sync.base));
+    assert_false(notice_is_upgraded(&sync));
+    base_release(&sync.base);
+
+    assert_true(base_file_read(AT_FDCWD, SOURCE_TOP "/tests/compat/sync-base-1-identities/base", &sync.base));
+    assert_true(notice_is_upgraded(&sync));
+    base_release(&sync.base);
 }
 
 TEST(a_row_of_an_earlier_release_gets_an_item_for_its_identity) {
