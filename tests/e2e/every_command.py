@@ -339,6 +339,9 @@ def main() -> None:
         before = state()
         list(pool.map(lambda case: case.run(environments[case.login]), cases))
     faults = find_faults(cases, before ^ state())
+    for case in cases:
+        if case.line.startswith("service register"):  # Its background process would outlive the swarm.
+            subprocess.run([SHOAL, "service", "deregister", case.id, "127.0.0.1:1"], capture_output=True, timeout=LIMIT)
     print(*faults, f"{len(cases)} cases, of which {sum(case.status != 0 for case in cases)} were refused", sep="\n")
     sys.exit(1 if faults else 0)
 

@@ -103,6 +103,13 @@ at_end() {
     :
 }
 
+# A test that has failed may not have stopped its loops.
+end_jobs() {
+    jobs -p >"$work/.jobs"
+    # shellcheck disable=SC2046 # a list
+    signal KILL $(cat "$work/.jobs") 2>/dev/null
+}
+
 at_exit() {
     status=$?
     trap '' HUP INT TERM
@@ -112,6 +119,7 @@ at_exit() {
     [ "$status" -eq 0 ] || [ "$status" -eq 77 ] || show_logs
     # shellcheck disable=SC2086 # a list
     signal KILL $pids 2>/dev/null
+    [ "$status" -eq 0 ] || end_jobs
     wait 2>/dev/null
     at_end
     if [ -e "$work/.failures" ]; then
@@ -285,6 +293,19 @@ must_be_same() { # N NAME FILE
 
 random_file() { # FILE SIZE
     head -c "$2" /dev/urandom >"$1"
+}
+
+# settled COMMAND...: repeats a 'shoal abandon' for as long as it demands a retry.
+settled() {
+    until_true 60 is_settled "$@"
+    cat "$work/.settled" >&2
+    return "$settled_status"
+}
+
+is_settled() { # COMMAND...
+    "$@" 2>"$work/.settled"
+    settled_status=$?
+    ! grep -q 'still changing; retry' "$work/.settled"
 }
 
 # --- nodes ----------------------------------------------------------------------------------------------------------

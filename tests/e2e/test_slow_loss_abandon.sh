@@ -33,7 +33,7 @@ grep -q '^node 2 .*: would be given up as lost' report || fail "the dry run clai
 for name in $BUCKETS config; do
     grep -qx "  $name" report || fail "the dry run does not name $name: $(cat report)"
 done
-expect 0 'the rescue' shoal 1 abandon --yes 2 3
+expect 0 'the rescue' settled shoal 1 abandon --yes 2 3
 wait_for 120 'its end' is_rescued
 records 'event   abandon, .*' 'bucket  plain' 'bucket  coded' 'bucket  private' 'bucket  tree' 'space   config'
 start_mirrors

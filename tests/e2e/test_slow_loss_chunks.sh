@@ -33,7 +33,7 @@ cp -a 1 alone
 launch 1
 wait_for 90 'the dry run' eval 'shoal 1 abandon >report 2>&1; grep -q -e "--yes 2" report'
 sed -n '/files of any age/,$p' report | grep -qx '  plain' || fail "the dry run: $(cat report)"
-expect 0 'the rescue' shoal 1 abandon --yes 2
+expect 0 'the rescue' settled shoal 1 abandon --yes 2
 wait_for 180 'its end' grep -q 'the rescue is complete' 1.log
 names_lost_files 1 abandon
 

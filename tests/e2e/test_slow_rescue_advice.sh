@@ -37,7 +37,7 @@ wait_for 60 "the cause and the advice after the removal" shows "$first" \
 shows "$first" '[.verdict.reasons[].remedy, .tolerance.remedy] | all(test("^wait") | not)' ||
     fail "the status advises to wait: $(shoal "$first" status)"
 
-expect 0 "the advised rescue" shoal "$first" abandon --yes
+expect 0 "the advised rescue" settled shoal "$first" abandon --yes
 wait_for 120 "the verdict ok" says "$second" 0 '^ok'
 for i in $(seq 30); do
     same "$second" "docs/$i" "$work/in/$i" || fail "docs/$i is not back"

@@ -31,7 +31,7 @@ kill_nodes 3
 
 wait_for 60 "the outage" says 1 5 "^unavailable"
 refused 5 'incomplete, so keep all old disks' "reclaim knows no lost chunk yet" shoal 1 reclaim "$work/3"
-expect 0 "the rescue" shoal 1 abandon --yes 3
+expect 0 "the rescue" settled shoal 1 abandon --yes 3
 grep -q 'starts empty' "$work/stdout" || fail "the report has no empty arc: $(cat "$work/stdout")"
 grep -q 'shoal key review' "$work/stdout" || fail "the report does not mention the S3 keys"
 run shoal 1 lost

@@ -25,7 +25,7 @@ fill small 30000
 kill_nodes 2 3
 
 wait_for 60 "the advice" status_has "run 'shoal abandon'"
-expect 0 "the rescue" shoal 1 abandon --yes 2 3
+expect 0 "the rescue" settled shoal 1 abandon --yes 2 3
 wait_for 120 "the end of the rescue" grep -q 'the rescue is complete' "$work/1.log"
 must_be_same 1 docs/kept "$work/kept"
 expect 0 "a removal" shoal 1 rm -r --now large/

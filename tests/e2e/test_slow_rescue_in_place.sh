@@ -77,11 +77,12 @@ lose_and_rescue() { # N N
     wait_for 120 "the advice" status_has "run 'shoal abandon'"
     refused 1 'has not reported' "a lost node must be named" shoal "$via" abandon --yes "$1"
     refused 1 'is still running' "a running node is kept" shoal "$via" abandon --yes "$1" "$2" "$(echo "$alive" | head -n 1)"
-    expect 1 "the dry run" shoal "$via" abandon
+    expect 1 "the dry run" settled shoal "$via" abandon
     tee "$work/report" <"$work/stdout"
     command=$(sed -n 's/.*run: shoal //p' "$work/report")
+    [ -n "$command" ] || fail "the dry run offers no command: $(cat "$work/stderr")"
     # shellcheck disable=SC2086 # its words
-    expect 0 "shoal $command" shoal "$via" $command
+    expect 0 "shoal $command" settled shoal "$via" $command
     wait_for 300 "the end of the rescue" rescue_is_over
     wait_for 60 "more load" has_written $((last + 10))
     touch "$work/stop"

@@ -78,11 +78,11 @@ check_back 5
 
 start 3
 wait_for 60 "the outage" says 3 5 '^unavailable'
-expect 1 "the dry run" shoal 3 abandon
+expect 1 "the dry run" settled shoal 3 abandon
 head -n 1 "$work/stdout" | grep -q 'disk of a lost node still works' || fail "the report begins otherwise"
 reports '^4 of them survive only on a witness' '^node 3 .*removed earlier' 'lose the history'
 reports "^A removed node cannot start again.*'abandon' and then 'shoal reclaim'"
-expect 0 "the rescue in place" shoal 3 abandon --yes 1 2
+expect 0 "the rescue in place" settled shoal 3 abandon --yes 1 2
 expect 0 "reclaim waits for the rescue" shoal 3 reclaim "$work/2"
 reports '^4 of 4 lost chunks are back$'
 check_back 3
