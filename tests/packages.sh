@@ -63,6 +63,14 @@ install_for() { # STAGE...
     install_packages $(for name; do varying_packages_of "$name"; done | sort -u)
 }
 
+# Debian 12's jq needs eight times as long to start, which was a sixth of the CPU time of the end-to-end tests.
+use_recent_jq() {
+    prefix=$PWD/build/downloads/jq-1.8
+    [ -d "$prefix/bin" ] || micromamba create -q -y -p "$prefix" -c conda-forge jq=1.8 >/dev/null ||
+        fail "cannot install jq from conda-forge"
+    PATH=$prefix/bin:$PATH
+}
+
 # A fresh chroot lacks /proc, which the tests read, and the name localhost. What is mounted is taken away again.
 furnish_chroot() {
     if [ ! -e /etc/hosts ]; then

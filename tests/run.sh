@@ -178,6 +178,19 @@ prepare() {
     return 1
 }
 
+run_tests() { # JOBS NICENESS; standard input has their names
+    steady nice -n "$2" python3 tests/run_ctest.py "$stage" "build/$preset" --jobs "$1" --results "$results" \
+        --excuses tests/skips.txt ${STRICT:+--strict} ${repeat:+--repeat} || record failed
+}
+
+# The simulator only computes, so it gets the processors while the other tests wait.
+run_landing() { # LIST
+    simulated='^(test_)?sim_'
+    grep -E "$simulated" "$1" | run_tests "$jobs" 5 &
+    grep -vE "$simulated" "$1" | run_tests "$(parallel_of landing)" 0
+    wait
+}
+
 run_stage() {
     preset=$(preset_of "$stage")
     began=$(date +%s)
@@ -195,8 +208,11 @@ run_stage() {
     asan | tsan | fuzz) repeat= ;; # A finding is a fault, even if it does not recur.
     esac
     [ "$stage" != coverage ] || find build/coverage -name '*.gcda' -delete
-    steady python3 tests/run_ctest.py "$stage" "build/$preset" --jobs "$(parallel_of "$stage")" --results "$results" \
-        --excuses tests/skips.txt ${STRICT:+--strict} ${repeat:+--repeat} <"$logs/$stage-tests.txt" || record failed
+    if [ "$stage" = landing ]; then
+        run_landing "$logs/$stage-tests.txt"
+    else
+        run_tests "$(parallel_of "$stage")" 0 <"$logs/$stage-tests.txt"
+    fi
     [ "$stage" != coverage ] || sh tests/coverage.sh build/coverage || record failed
     totals=$(count "$stage") ||
         echo "   to repeat a test: SAMPLE_KEY=$SAMPLE_KEY ctest --test-dir build/$preset --output-on-failure -R '^NAME\$'"
@@ -236,6 +252,7 @@ done
 # shellcheck disable=SC2086 # a list of words
 install_for $stages
 furnish_chroot
+[ -z "${STRICT:-}" ] || use_recent_jq
 # Clones share the cache, and so do the builds inside tests. In depend mode, a miss costs no extra preprocessor run.
 if has_program ccache; then
     export CMAKE_C_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1

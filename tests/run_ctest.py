@@ -11,6 +11,7 @@ alone. If it then passes, it is flaky, and its first output is shown.
 import argparse
 import json
 import re
+import signal
 import subprocess
 import sys
 from collections import defaultdict
@@ -113,6 +114,7 @@ def main():
     parser.add_argument("--repeat", action="store_true")
     options = parser.parse_args()
     sys.stdout.reconfigure(line_buffering=True)
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # A shell's background jobs would ignore Ctrl-C.
 
     stage = Stage(options)
     names = sorted(set(sys.stdin.read().split()))

@@ -180,8 +180,8 @@ if(NOT SHOAL_SANITIZE)
   # The histories of simnet/absences, by the number of absences and the replica count.
   foreach(part one/2 one/3 one/5 two/3 two/5)
     string(REPLACE / _ name sim_absences_${part})
-    add_test(NAME ${name} COMMAND $<TARGET_FILE:shoal-simnet> --absences "${part}:*")
-    set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 3000 COST 100)
+    add_test(NAME ${name} COMMAND sh ${tests}/sim/absences.sh $<TARGET_FILE:shoal-simnet> ${part}: 20)
+    set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT ${unsampled_timeout} COST 100)
   endforeach()
 
   # The cases of simnet/disasters/rollbacks.h, by the number of nodes.
@@ -285,7 +285,7 @@ endif()
 foreach(name agent backup coordination file_commands jobs keys leading_options objects python recipes remote_clients s3 slow_cli
         slow_python slow_s3 slow_submit tree_folders tree_safety trees txns versions)
   add_checked_test(previous_${name} sh ${tests}/compat/previous/run.sh ${name})
-  set_tests_properties(previous_${name} PROPERTIES LABELS "previous;slow" TIMEOUT 1800
+  set_tests_properties(previous_${name} PROPERTIES LABELS "previous;slow" TIMEOUT 1800 COST 50
                        ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
 endforeach()
 
