@@ -21,3 +21,4 @@ ends_with 1 "value=\$(fail 'the check'); true"
 ends_with 1 '(fail "the check") >/dev/null & wait'
 ends_with 1 'at_end() (fail "the check")'
 ends_with 1 '(fail "the check"); skip "a reason"'
+ends_with 1 'while sleep 0.1; do :; done & fail "the check"'
