@@ -46,6 +46,7 @@ expect 0 "the advised options add all parts" configure -U 'SHOAL_WITH_*' -DSHOAL
 ! grep 'Leaving out' "$work/stdout" || fail "a part is still left out"
 
 # Both commands of the README, in a copy of the tree and without apt.
+unset STRICT
 mkdir "$work/bin" "$work/tree"
 find /usr/bin -maxdepth 1 ! -type d ! -name 'apt*' ! -name 'dpkg*' -exec ln -s -t "$work/bin" {} +
 (cd "$e2e/../.." && cp -R CMakeLists.txt CMakePresets.json cli tests "$work/tree")

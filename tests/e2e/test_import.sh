@@ -57,19 +57,19 @@ expect 4 "existing names with other content are kept" shoal 1 import --json kill
 holds "each conflict is reported" '.conflict == 13 and .stored == 1 and .complete == false'
 get 1 journal/overwritten - | grep -q before || fail "a file was overwritten"
 
-# Without the journals, the last writes are absent: the fixture has them nowhere else.
+# The fixture has the swarm's identity only in the journals.
 unpack killed copy
 rm copy/?/log/wal-*
-expect 1 "missing journals are reported" shoal 1 import --dry-run --json copy/?
-holds "the state has none of the last writes" '[.files[] | select(.name | startswith("journal/")) | [.name, .result]]
-    | sort == [["journal/kept", "unchanged"], ["journal/overwritten", "unchanged"], ["journal/removed", "unchanged"]]'
+refused 1 "log/ is missing or corrupt" "missing journals are reported" shoal 1 import --dry-run --json copy/?
 
-# An interrupted copy ends at a block boundary: between two records, or within one.
+# An interrupted copy ends at a block boundary: between two records, or within one. It lacks the last writes.
 for blocks in 5 20 57; do
     unpack killed copy
     truncate -s $((blocks * 4096)) copy/?/log/wal-0
     expect 1 "journals truncated to $blocks blocks are reported" shoal 1 import --dry-run --json copy/?
     [ "$(grep -c 'journal in log/ is corrupt or truncated' stderr)" -eq 4 ] || fail "not every node is named: $(cat stderr)"
+    holds "the state has none of the last writes" '[.files[] | select(.name | startswith("journal/")) | [.name, .result]]
+        | sort == [["journal/kept", "unchanged"], ["journal/overwritten", "unchanged"], ["journal/removed", "unchanged"]]'
 done
 
 expect 0 "a swarm that was killed, with a lagging node" shoal 1 import --overwrite --json killed/?

@@ -21,7 +21,7 @@ awk -F ' [|] ' -v name="$name" '
     /^(#|$)/ { next }
     $2 == "" || $3 !~ /^(corrected|reworded|dropped|internal): ./ { print "FAIL  no check or no valid reason: " $0 >"/dev/stderr"; exit 1 }
     $1 == name { print $2 }' "$here/expected_failures.txt" >"$tree/expected"
-awk -F ' [|] ' -v name="$name" '$1 == name && $4 != "by timing" { print $2 }' "$here/expected_failures.txt" >"$tree/required"
+awk -F ' [|] ' -v name="$name" '$1 == name && NF == 3 { print $2 }' "$here/expected_failures.txt" >"$tree/required"
 cat "$here/record.sh" >>"$tree/tests/e2e/lib.sh"
 touch "$tree/failed"
 
