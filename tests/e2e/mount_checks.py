@@ -486,7 +486,7 @@ def insert_wal_rows(top, number, barrier, count):
                     database.execute("insert into t values (?, ?)", (number, len(committed)))
                     committed.append((number, len(committed)))
             except sqlite3.OperationalError as error:
-                assert "lock" in str(error), error
+                assert "lock" in str(error), error.sqlite_errorname
     return committed
 
 
