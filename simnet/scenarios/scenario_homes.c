@@ -266,6 +266,23 @@ void scenario_homes_nights(struct script *s) {
     }
 }
 
+/* Each router restarts as soon as the previous one has returned, and lacks its mapping for some seconds. */
+void scenario_homes_router_restarts(struct script *s) {
+    struct homes h;
+    form(&h, s, 3, (const enum home_kind[]){HOME_MAPPED, HOME_MAPPED, HOME_MAPPED});
+    expect_settled(&h, SETTLED_MS, "the joins");
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        const uint32_t host = 1 + round % 2;
+        set_open(&h, host, false);
+        (void)sim_host_forget(node_of(&h, host)->host, PRNG_MILLION);
+        run_for(&h, STALL_MS);
+        set_open(&h, host, true);
+        expect_settled(&h, SETTLED_MS, "the restart of a router");
+        run_for(&h, MOMENT_MS);
+    }
+    fixture_end(h.d);
+}
+
 void scenario_homes_port_closes(struct script *s) {
     struct homes h;
     form(&h, s, 3, (const enum home_kind[]){HOME_MAPPED, HOME_MAPPED, HOME_CLOSED});

@@ -144,6 +144,7 @@
     X(homes_forward_later, "homes-forward-later", "I12, a node learns the address of a port that is forwarded later")  \
     X(homes_further_address, "homes-further-address", "a new node reaches its inviter only at a further address")      \
     X(homes_nights, "homes-nights", "I12, the routers of three homes get new addresses in turn")                       \
+    X(homes_router_restarts, "homes-router-restarts", "routers that restart in turn are not blamed for their MTU")     \
     X(homes_port_closes, "homes-port-closes", "I22, a port closes while its sessions stay open")                       \
     X(homes_check_pending, "homes-check-pending", "I22, a port without a result of its check is no relay")             \
     X(homes_relay_lost, "homes-relay-lost", "I12, another home takes over from the only open one")                     \
