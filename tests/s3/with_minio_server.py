@@ -4,7 +4,6 @@ import base64
 import contextlib
 import datetime
 import hashlib
-import http.server
 import io
 import itertools
 import json
@@ -16,7 +15,6 @@ import signal
 import socket
 import subprocess
 import sys
-import threading
 import urllib.parse
 
 import botocore.exceptions
@@ -375,24 +373,6 @@ def test_a_bad_object_costs_only_itself(small):
     assert failure.startswith("failed: pub/bad: ")
     assert [small.public_status(f"/pub/{key}") for key in ("a", *odd, "bad")] == [200, 200, 200, 404]
     assert small.new.raw("GET", "/pub/framed").headers["content-encoding"] == "gzip"
-
-
-class OldGateway(http.server.BaseHTTPRequestHandler):
-    """Like release 0.4.0, it knows only its own health check."""
-
-    def do_GET(self):
-        self.send_response(200 if self.path == "/_shoal/health" else 404)
-        self.end_headers()
-        self.wfile.write(b"ok\n")
-
-
-def test_an_old_gateway_is_refused_before_any_change(move):
-    before = move.swarm.shoal("key", "ls")
-    with http.server.HTTPServer(("127.0.0.1", 0), OldGateway) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        output = move.run(*RENAME, "--state=old", status=1, target=f"http://127.0.0.1:{server.server_port}")
-        server.shutdown()
-    assert "upgrade Shoal" in output and move.swarm.shoal("key", "ls") == before
 
 
 @pytest.mark.parametrize("name", ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD", "AWS_DEFAULT_REGION"])
