@@ -362,7 +362,7 @@ done:
 
 int restore_hard_link(void *ctx, struct pool_worker *worker, void *action) {
     struct tree_restoring *r = ctx;
-    const struct tree_entry *entry = ((struct plan_action *)action)->entry;
+    struct tree_entry *entry = ((struct plan_action *)action)->entry;
     if (entry->link_target->plan.blocked) {
         return restore_file(ctx, worker, action);
     }
@@ -379,6 +379,7 @@ int restore_hard_link(void *ctx, struct pool_worker *worker, void *action) {
                     strerror(error));
         return restore_file(ctx, worker, action);
     }
+    entry->run.written = entry->link_target->run.written;
     transfer_done(r->transfer, action);
     return CLI_DONE;
 }
