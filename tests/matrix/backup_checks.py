@@ -47,7 +47,9 @@ class Backup:
 def restore_swarm(_, kind, saver, restorer):
     backup = Backup(kind, saver)
     with Testbed(node_count=1, is_empty=True) as bed:
-        restorer(bed.admin).run("restore", backup.path)
+        too_new = ["reads up to format"] if restorer is Previous else []
+        with may_refuse(too_new, lambda: bed.admin.run("bucket", "ls")):
+            restorer(bed.admin).run("restore", backup.path)
         bed.swarm.main = backup.key
         backup.verify(bed)
         if kind.name == "locked":
