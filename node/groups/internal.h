@@ -968,7 +968,7 @@ bool reconcile_goes_on(const struct replica *r, struct member_domain without);
 bool replica_caught_up(const struct raft_status *status, uint64_t id);
 
 /* balance.c: moves leadership toward the placement */
-/* A witness or a learner has every arc whatever its capacity, so its disk is no reason to give up old versions. */
+/* A witness or a learner has every arc whatever its capacity, so a full one does not show that the swarm is full. */
 bool balance_limits_space(const struct groups *g, uint32_t node);
 void balance_fire(struct timer *timer);
 /* Makes a leader with a full disk transfer its leadership as soon as another voter is ready. Returns false if the disk

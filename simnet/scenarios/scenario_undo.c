@@ -123,8 +123,8 @@ static void expect_verdict_ok(struct sim_fixture *d, const char *when) {
     struct swarm_verdict *verdict = fixture_alloc(d, sizeof(*verdict));
     d->script->failed = d->script->failed || !stage_verdict(&d->stage, 1, verdict);
     for (const struct verdict_reason *reason = verdict->reasons; reason < verdict->reasons + verdict->count; reason++) {
-        const bool is_of_unequal_disks = strcmp(reason->name, "layout") == 0;
-        script_expect(d->script, is_of_unequal_disks, "%s, the status reports: %.150s", when, reason->problem);
+        const bool is_of_layout = strcmp(reason->name, "layout") == 0 || strcmp(reason->name, "witness") == 0;
+        script_expect(d->script, is_of_layout, "%s, the status reports: %.150s", when, reason->problem);
     }
 }
 
@@ -556,6 +556,38 @@ static void join_small(struct sim_fixture *d, uint32_t node) {
 }
 
 /* The third node gets every arc, and has space for about 22 MiB. */
+/* Two servers and a witness vote. The desktop, node 4, has a small disk and keeps the third copy of every arc. */
+static struct sim_fixture *new_with_desktop(struct script *s) {
+    const struct fixture_options options = {
+        .nodes = 4, .founders = 3, .bits = 2, .witnesses = 1u << 3, .part_time = 1u << 4};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    join_small(d, 4);
+    fixture_wait_healthy(d);
+    return d;
+}
+
+void scenario_undo_small_learner(struct script *s) {
+    struct sim_fixture *d = new_with_desktop(s);
+    for (uint32_t i = 0; i < 12; i++) {
+        (void)store(d, PERSON, "undo/a", 4 * MIB);
+        fixture_run_for(d, 3 * NOTICED_MS);
+    }
+    fixture_run_for(d, EXPIRED_MS);
+    expect_verdict_ok(d, "with old versions on a small desktop");
+    fixture_end(d);
+}
+
+/* The current files fit its disk, but not the space that another program has left. */
+void scenario_undo_crowded_learner(struct script *s) {
+    struct sim_fixture *d = new_with_desktop(s);
+    const struct stored_file file = leave(d, PERSON, "undo/b", SMALL);
+    sim_disk_fill(fixture_host(d, 4), sim_disk_size_bytes(fixture_host(d, 4)) / 2);
+    (void)store(d, PERSON, "undo/a", 18 * MIB);
+    fixture_run_for(d, 12 * MINUTE_MS);
+    expect_kept(d, &file, "because of a desktop that no expiry can help");
+    fixture_abandon(d);
+}
+
 void scenario_undo_join(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .founders = 2, .bits = 3});
     (void)store_many(d, "gone", 24 + s->seed % 16, true);

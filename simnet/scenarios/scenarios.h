@@ -324,6 +324,8 @@
     X(undo_needed_disk, "undo-needed-disk", "a put needs one full disk, because another node is down")                 \
     X(undo_small_disk, "undo-small-disk", "old versions would fill the smallest of three disks")                       \
     X(undo_tiny_join, "undo-tiny-join", "a node joins that is too small for its share in any case")                    \
+    X(undo_small_learner, "undo-small-learner", "old versions would fill a desktop that keeps a copy without a vote")  \
+    X(undo_crowded_learner, "undo-crowded-learner", "I10, such a desktop lacks the space for the current files too")   \
     X(undo_join, "undo-join", "a node joins whose share fits only without the old versions")                           \
     X(undo_rebuild, "undo-rebuild", "a rebuild or a drain fits only without the old versions")                         \
     X(undo_wrong_capacity, "undo-wrong-capacity", "I10, one node gets far too small a capacity")                       \

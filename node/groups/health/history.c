@@ -160,16 +160,33 @@ static uint32_t count_votes(const struct groups *g, uint32_t node) {
     return votes;
 }
 
-/* Whether the member's share takes half of its disk, judged by the member table and this node's own arcs alone. A
- * member that is receiving arcs is judged by the space for which it got them. */
-static bool is_filled_by_swarm(const struct groups *g, const struct member *row) {
+/* Such a node keeps a copy of every arc, without a vote. */
+static bool is_data_learner(const struct groups *g, uint32_t node) {
+    return !groups_is_witness(g, node) && roles_places_learner(g, GROUPS_ROOT, node);
+}
+
+static uint32_t load_of(const struct groups *g, uint32_t node) {
+    return is_data_learner(g, node) ? g->count - 1 : placement_load(g->placement, node);
+}
+
+/* Judged by this node's own arcs alone; 0 if it has none. */
+static uint64_t share_bytes_of(const struct groups *g, uint32_t node) {
     const uint32_t own_votes = groups_is_witness(g, g->self) ? 0 : count_votes(g, g->self);
-    const uint32_t own_load = placement_load(g->placement, g->self), load = placement_load(g->placement, row->node);
+    const uint32_t own_load = load_of(g, g->self);
     const uint32_t own_arcs = MAX(own_load, own_votes); /* A node that drains has no load. */
-    if (own_arcs == 0 || row->fit.is_limited) {
+    if (own_arcs == 0) {
+        return 0;
+    }
+    return MIN(disk_used_bytes(g->params.disk), NODE_BYTES_MAX) / own_arcs * load_of(g, node);
+}
+
+/* Whether the member's share takes half of its disk. A member that is receiving arcs is judged by the space for which
+ * it got them. */
+static bool is_filled_by_swarm(const struct groups *g, const struct member *row) {
+    const uint64_t share_bytes = share_bytes_of(g, row->node);
+    if (share_bytes == 0 || row->fit.is_limited) {
         return false;
     }
-    const uint64_t share_bytes = MIN(disk_used_bytes(g->params.disk), NODE_BYTES_MAX) / own_arcs * load;
     const uint64_t kept_bytes = share_bytes - history_yielding_part(g, share_bytes);
     if (kept_bytes > row->capacity - disk_budget_reserve(row->capacity)) {
         return false; /* No expiry can help it, and its capacity may be a mistake. */
@@ -177,7 +194,7 @@ static bool is_filled_by_swarm(const struct groups *g, const struct member *row)
     if (share_bytes >= row->capacity / 2) {
         return true;
     }
-    return share_bytes >= member_space(row) / 2 && count_votes(g, row->node) < load;
+    return share_bytes >= member_space(row) / 2 && count_votes(g, row->node) < placement_load(g->placement, row->node);
 }
 
 /* The times that the disks ask for. */
@@ -188,9 +205,26 @@ struct time_demands {
     bool has_waiting_put;
 };
 
+/* A learner cannot give arcs to others, and no put needs it. So it counts only if an expiry completes its copy. */
+static void add_learner_demand(const struct groups *g, const struct member *row, struct time_demands *demands) {
+    const struct disk_report report = report_of(g, row->node);
+    if (!report.is_usable || report.history.has_shrunk || !is_filled_by_swarm(g, row)) {
+        return;
+    }
+    const uint64_t share_bytes = share_bytes_of(g, row->node), space_bytes = report.used_bytes + report.usable_bytes;
+    const uint64_t kept_bytes = share_bytes - history_free_part(g, share_bytes);
+    if (history_time_ms(kept_bytes, saturating_sub(space_bytes, kept_bytes)) < HISTORY_HOUR_MS) {
+        return;
+    }
+    demands->confirmed_ms = MIN(demands->confirmed_ms, saturating_sub(HISTORY_MS, report.history.shortened_ms));
+}
+
 static void add_demand(const struct groups *g, const struct member *row, struct time_demands *demands) {
     const struct disk_report report = report_of(g, row->node);
     demands->has_waiting_put |= report.history.has_waiting_put;
+    if (row->state == MEMBER_UP && is_data_learner(g, row->node)) {
+        add_learner_demand(g, row, demands);
+    }
     if (!holds_share(g, row)) {
         return;
     }
