@@ -1,5 +1,5 @@
 /*
- * Scenarios about automatic retention (node/files/HISTORY.md). They judge only by what a client can read, and state the
+ * Scenarios about automatic retention (node/files/HISTORY.md). They judge by what a client can read, and state the
  * promised times themselves.
  */
 #include <inttypes.h>
@@ -9,6 +9,7 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/groups/health/history.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
@@ -20,10 +21,11 @@
 #define DAY_MS (24 * HOUR_MS)
 #define DISK_BYTES (64 * MIB)
 #define SPACE_BYTES (46 * MIB) /* of such a disk, after its reserve and its logs */
-#define SMALL 40000            /* Just too large to be inline. */
-#define LIVED_MS 1500          /* A version of this age is not skipped. */
-#define NOTICED_MS 5000        /* Until all nodes know the disks and the counts. */
-#define EXPIRED_MS 70000       /* A leader looks for expired versions once a minute. */
+#define SERVER_BYTES (128 * MIB)
+#define SMALL 40000      /* Just too large to be inline. */
+#define LIVED_MS 1500    /* A version of this age is not skipped. */
+#define NOTICED_MS 5000  /* Until all nodes know the disks and the counts. */
+#define EXPIRED_MS 70000 /* A leader looks for expired versions once a minute. */
 #define MOVED_MS 180000
 #define REWRITES 130
 #define VERSIONS_KEPT 100
@@ -524,7 +526,7 @@ void scenario_undo_wrong_capacity(struct script *s) {
     const struct user_request q = {
         .kind = USER_MEMBER, .action = CLIENT_SET, .member = 3, .settings = mistake, .force = true};
     script_require(s, request(d, PERSON, "", q)->status == 0, "the capacity is set");
-    fixture_run_for(d, 2 * MINUTE_MS);
+    fixture_run_for(d, 12 * MINUTE_MS); /* For up to ten of these, its space also counts as just shrunk. */
     expect_kept(d, &file, "because one node has got too small a capacity");
     fixture_abandon(d);
 }
@@ -555,11 +557,11 @@ static void join_small(struct sim_fixture *d, uint32_t node) {
     script_expect(d->script, fixture_ready(d, node, MINUTE_MS), "node %" PRIu32 " does not join", node);
 }
 
-/* The third node gets every arc, and has space for about 22 MiB. */
-/* Two servers and a witness vote. The desktop, node 4, has a small disk and keeps the third copy of every arc. */
-static struct sim_fixture *new_with_desktop(struct script *s) {
+/* Two servers and a witness vote. The desktop, node 4, has space for 23 MiB and keeps the third copy of every arc.
+ * The servers' logs count as a part of its share, and take 8 MiB of a default disk. */
+static struct sim_fixture *new_with_desktop(struct script *s, uint64_t server_bytes) {
     const struct fixture_options options = {
-        .nodes = 4, .founders = 3, .bits = 2, .witnesses = 1u << 3, .part_time = 1u << 4};
+        .nodes = 4, .founders = 3, .bits = 2, .witnesses = 1u << 3, .part_time = 1u << 4, .disk_bytes = server_bytes};
     struct sim_fixture *d = sim_fixture_new(s, &options);
     join_small(d, 4);
     fixture_wait_healthy(d);
@@ -567,7 +569,7 @@ static struct sim_fixture *new_with_desktop(struct script *s) {
 }
 
 void scenario_undo_small_learner(struct script *s) {
-    struct sim_fixture *d = new_with_desktop(s);
+    struct sim_fixture *d = new_with_desktop(s, 0);
     for (uint32_t i = 0; i < 12; i++) {
         (void)store(d, PERSON, "undo/a", 4 * MIB);
         fixture_run_for(d, 3 * NOTICED_MS);
@@ -577,9 +579,10 @@ void scenario_undo_small_learner(struct script *s) {
     fixture_end(d);
 }
 
-/* The current files fit its disk, but not the space that another program has left. */
+/* The current files take over half of its capacity, and fit into it, but not into the 8 MiB that another program has
+ * left. After ten minutes its space no longer counts as just shrunk. */
 void scenario_undo_crowded_learner(struct script *s) {
-    struct sim_fixture *d = new_with_desktop(s);
+    struct sim_fixture *d = new_with_desktop(s, SERVER_BYTES);
     const struct stored_file file = leave(d, PERSON, "undo/b", SMALL);
     sim_disk_fill(fixture_host(d, 4), sim_disk_size_bytes(fixture_host(d, 4)) / 2);
     (void)store(d, PERSON, "undo/a", 18 * MIB);
@@ -588,6 +591,90 @@ void scenario_undo_crowded_learner(struct script *s) {
     fixture_abandon(d);
 }
 
+/* The desktop returns, and is full before the first review. It needs the space of only the older version. */
+void scenario_undo_learner_order(struct script *s) {
+    struct sim_fixture *d = new_with_desktop(s, SERVER_BYTES);
+    const struct stored_file older = leave(d, PERSON, "undo/older", 12 * MIB);
+    let_pass(d, 20 * DAY_MS);
+    const struct stored_file newer = leave(d, PERSON, "undo/newer", SMALL);
+    fixture_stop(d, 4);
+    (void)store(d, PERSON, "undo/a", 13 * MIB);
+    fixture_start(d, 4);
+    fixture_run_for(d, MOVED_MS);
+    expect_gone(d, &older, "although the desktop is full");
+    expect_kept(d, &newer, "although an older one could make room for the desktop");
+    expect_verdict_ok(d, "after the desktop has returned");
+    fixture_end(d);
+}
+
+/* Leaves a version of 29 days, which the least shortening erases, and fills the desktop with current files. */
+static struct stored_file overfill_desktop(struct sim_fixture *d, uint32_t mib) {
+    fixture_stop(d, 4);
+    (void)store_many(d, "live", mib, false);
+    const struct stored_file file = leave(d, PERSON, "undo/a", SMALL);
+    let_pass(d, 29 * DAY_MS);
+    fixture_start(d, 4);
+    fixture_run_for(d, MINUTE_MS);
+    return file;
+}
+
+static bool server_shortens(const void *ctx) {
+    struct sim_fixture *const *d = ctx;
+    for (uint32_t server = 1; server <= 2; server++) {
+        struct node *node = swarm_node(&(*d)->stage.swarm, server)->node;
+        if (node && node_groups(node) && history_shortened_ms(node_groups(node)) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A fall of a second erases a version only if a scan meets it, so this check reads the servers' time itself. */
+static void expect_minute_unshortened(struct sim_fixture *d) {
+    const bool has_shortened = fixture_run_until(d, MINUTE_MS, server_shortens, &d);
+    script_expect(d->script, !has_shortened, "a server shortens the time for a desktop that is too small");
+}
+
+/* The old names of moved files take no space. They seem to, while the sums miss the arcs of a leader that has left. */
+void scenario_undo_learner_moved(struct script *s) {
+    struct sim_fixture *d = new_with_desktop(s, SERVER_BYTES);
+    const struct stored_file file = overfill_desktop(d, 26);
+    for (uint32_t i = 0; i < 26 * FILES_PER_MIB; i++) {
+        char from[USER_NAME_SIZE], to[USER_NAME_SIZE];
+        (void)snprintf(from, sizeof(from), "live/%" PRIu32, i);
+        (void)snprintf(to, sizeof(to), "live/moved-%" PRIu32, i);
+        transfer(d, USER_MOVE, from, to);
+    }
+    fixture_run_for(d, MINUTE_MS);
+    expect_kept(d, &file, "after a move, because of a desktop that is too small");
+    for (uint32_t i = 0; i < 4; i++) {
+        fixture_stop(d, 1 + i % 2);
+        fixture_start(d, 1 + i % 2);
+        expect_minute_unshortened(d);
+    }
+    expect_kept(d, &file, "after the servers have restarted, because of a desktop that is too small");
+    fixture_abandon(d);
+}
+
+/* A server leads while it misses chunks. It uses so little space that the files seem to fit the desktop. */
+void scenario_undo_learner_behind(struct script *s) {
+    struct sim_fixture *d = new_with_desktop(s, SERVER_BYTES);
+    (void)store_many(d, "first", 15, false);
+    fixture_run_for(d, NOTICED_MS);
+    fixture_stop(d, 2);
+    const struct stored_file file = overfill_desktop(d, 30);
+    fixture_add_latency(d, 2, true);
+    fixture_start(d, 2);
+    fixture_run_for(d, 2000);
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    expect_minute_unshortened(d);
+    fixture_start(d, 1);
+    expect_minute_unshortened(d);
+    expect_kept(d, &file, "under a leader that misses chunks, because of a desktop that is too small");
+    fixture_abandon(d);
+}
+
+/* The third node gets every arc, and has space for about 22 MiB. */
 void scenario_undo_join(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .founders = 2, .bits = 3});
     (void)store_many(d, "gone", 24 + s->seed % 16, true);

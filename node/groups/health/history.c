@@ -15,10 +15,12 @@
 #define WAITING_MS 2000       /* for which the pings show a put that has waited */
 #define STEP_MS 2000          /* between the steps by which the time falls for a move that lacks space */
 #define STEP_PERCENT 72
-#define STEPPED_MS_MIN 1000 /* The next step leads to nothing. */
-#define RESUMED_MS 30000    /* A move that pauses again within this time continues with the next step. */
-#define SHRUNK_PARTS 8      /* A disk has shrunk if it has lost one of these. */
-#define UNEVEN_PARTS 16     /* The disks may seem to hold one of these less than their files. */
+#define STEPPED_MS_MIN 1000     /* The next step leads to nothing. */
+#define RESUMED_MS 30000        /* A move that pauses again within this time continues with the next step. */
+#define SHRUNK_PARTS 8          /* A disk has shrunk if it has lost one of these. */
+#define UNEVEN_PARTS 16         /* The disks may seem to hold one of these less than their files. */
+#define DIPPED_PARTS 16         /* A sum has dipped if it has lost one of these. */
+#define LEARNER_STEP_PERCENT 85 /* in each review; two of these are about one STEP_PERCENT */
 #define WHOLE_PART 1024
 #define NODE_BYTES_MAX ((uint64_t)1 << 49) /* of one report, so that the sum over all cannot overflow */
 
@@ -146,6 +148,15 @@ static struct disk_report report_of(const struct groups *g, uint32_t node) {
     return report_from(ping->disk, ping->used, ping->usable_bytes, ping->history);
 }
 
+static struct history_sums sums_of_swarm(const struct groups *g) {
+    struct history_sums all = {0};
+    for (size_t i = 0; i < members_count(g->members); i++) {
+        const struct disk_report report = report_of(g, members_at(g->members, i)->node);
+        history_sums_add(&all, &report.history.sums);
+    }
+    return all;
+}
+
 static bool holds_share(const struct groups *g, const struct member *row) {
     return (row->state == MEMBER_UP || row->state == MEMBER_DRAINING) && balance_limits_space(g, row->node);
 }
@@ -205,18 +216,38 @@ struct time_demands {
     bool has_waiting_put;
 };
 
+/* A full learner reports no time at all, but may need only the oldest versions. So its time falls in steps. They pause
+ * while the sums are below their recent level: an expiry is then freeing space, or some arcs have yet to be counted. */
+static uint64_t learner_floor_ms(const struct groups *g, const struct history_sums *sums) {
+    const uint64_t present_ms = HISTORY_MS - g->history.shortened_ms;
+    const uint64_t recent_bytes = recent_max_of(&g->history.yielding_bytes);
+    if (sums->yielding_bytes <= recent_bytes / DIPPED_PARTS * (DIPPED_PARTS - 1)) {
+        return present_ms;
+    }
+    return present_ms / 100 * LEARNER_STEP_PERCENT;
+}
+
 /* A learner cannot give arcs to others, and no put needs it. So it counts only if an expiry completes its copy. */
 static void add_learner_demand(const struct groups *g, const struct member *row, struct time_demands *demands) {
     const struct disk_report report = report_of(g, row->node);
     if (!report.is_usable || report.history.has_shrunk || !is_filled_by_swarm(g, row)) {
         return;
     }
+    const struct history_sums sums = sums_of_swarm(g);
     const uint64_t share_bytes = share_bytes_of(g, row->node), space_bytes = report.used_bytes + report.usable_bytes;
-    const uint64_t kept_bytes = share_bytes - history_free_part(g, share_bytes);
+    /* The local disk includes the metadata, but shows too little while this node misses chunks. */
+    const uint64_t measured_bytes = share_bytes - history_free_part(g, share_bytes);
+    const uint64_t kept_bytes = MAX(measured_bytes, sums.kept_bytes + sums.held_bytes);
     if (history_time_ms(kept_bytes, saturating_sub(space_bytes, kept_bytes)) < HISTORY_HOUR_MS) {
         return;
     }
-    demands->confirmed_ms = MIN(demands->confirmed_ms, saturating_sub(HISTORY_MS, report.history.shortened_ms));
+    const uint64_t reported_ms = saturating_sub(HISTORY_MS, report.history.shortened_ms);
+    const uint64_t floor_ms = learner_floor_ms(g, &sums);
+    demands->confirmed_ms = MIN(demands->confirmed_ms, MAX(reported_ms, floor_ms));
+    if (share_bytes > space_bytes) {
+        /* It has free space only until it has fetched more chunks, and the steps must not begin again. */
+        demands->confirmed_ms = MIN(demands->confirmed_ms, HISTORY_MS - g->history.shortened_ms);
+    }
 }
 
 static void add_demand(const struct groups *g, const struct member *row, struct time_demands *demands) {
@@ -311,11 +342,7 @@ static uint64_t most_freed_bytes(const struct history_sums *sums, uint64_t used_
 
 static struct history_sums sums_of_mean_arc(const struct groups *g, uint64_t *ret_yielding_bytes) {
     const uint32_t arcs = g->count - 1;
-    struct history_sums all = {0};
-    for (size_t i = 0; i < members_count(g->members); i++) {
-        const struct disk_report report = report_of(g, members_at(g->members, i)->node);
-        history_sums_add(&all, &report.history.sums);
-    }
+    const struct history_sums all = sums_of_swarm(g);
     *ret_yielding_bytes = all.yielding_bytes;
     return (struct history_sums){.yielding_bytes = all.yielding_bytes / arcs,
                                  .coded_bytes = all.coded_bytes / arcs,
