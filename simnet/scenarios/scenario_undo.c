@@ -570,11 +570,14 @@ static struct sim_fixture *new_with_desktop(struct script *s, uint64_t server_by
 
 void scenario_undo_small_learner(struct script *s) {
     struct sim_fixture *d = new_with_desktop(s, 0);
+    const struct stored_file first = store(d, PERSON, "undo/a", 4 * MIB);
     for (uint32_t i = 0; i < 12; i++) {
         (void)store(d, PERSON, "undo/a", 4 * MIB);
-        fixture_run_for(d, 3 * NOTICED_MS);
     }
-    fixture_run_for(d, EXPIRED_MS);
+    fixture_run_for(d, 35 * MINUTE_MS);
+    expect_kept(d, &first, "in its first hour, although the servers have space");
+    let_pass(d, HOUR_MS);
+    fixture_run_for(d, MOVED_MS);
     expect_verdict_ok(d, "with old versions on a small desktop");
     fixture_end(d);
 }
@@ -584,6 +587,7 @@ void scenario_undo_small_learner(struct script *s) {
 void scenario_undo_crowded_learner(struct script *s) {
     struct sim_fixture *d = new_with_desktop(s, SERVER_BYTES);
     const struct stored_file file = leave(d, PERSON, "undo/b", SMALL);
+    let_pass(d, DAY_MS);
     sim_disk_fill(fixture_host(d, 4), sim_disk_size_bytes(fixture_host(d, 4)) / 2);
     (void)store(d, PERSON, "undo/a", 18 * MIB);
     fixture_run_for(d, 12 * MINUTE_MS);
@@ -597,6 +601,7 @@ void scenario_undo_learner_order(struct script *s) {
     const struct stored_file older = leave(d, PERSON, "undo/older", 12 * MIB);
     let_pass(d, 20 * DAY_MS);
     const struct stored_file newer = leave(d, PERSON, "undo/newer", SMALL);
+    let_pass(d, 2 * DAY_MS);
     fixture_stop(d, 4);
     (void)store(d, PERSON, "undo/a", 13 * MIB);
     fixture_start(d, 4);

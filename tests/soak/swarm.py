@@ -11,7 +11,8 @@ DISKS_MIB = (768, 640, 512, 448, 384)
 # A witness is idle beside three steady nodes, and nothing is erasure-coded while it votes. No layout covers both.
 LAYOUTS = (
     ("steady", "steady", "steady", "steady", "part-time"),
-    ("steady", "steady", "part-time", "part-time", "witness"),
+    # The old versions of the last hour yield to no part-time node here, so those have larger disks than a steady one.
+    ("steady", "part-time", "part-time", "steady", "witness"),
 )
 DEGRADED = 7
 

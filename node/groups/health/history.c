@@ -15,12 +15,12 @@
 #define WAITING_MS 2000       /* for which the pings show a put that has waited */
 #define STEP_MS 2000          /* between the steps by which the time falls for a move that lacks space */
 #define STEP_PERCENT 72
-#define STEPPED_MS_MIN 1000     /* The next step leads to nothing. */
-#define RESUMED_MS 30000        /* A move that pauses again within this time continues with the next step. */
-#define SHRUNK_PARTS 8          /* A disk has shrunk if it has lost one of these. */
-#define UNEVEN_PARTS 16         /* The disks may seem to hold one of these less than their files. */
-#define DIPPED_PARTS 16         /* A sum has dipped if it has lost one of these. */
-#define LEARNER_STEP_PERCENT 85 /* in each review; two of these are about one STEP_PERCENT */
+#define STEPPED_MS_MIN 1000    /* The next step leads to nothing. */
+#define RESUMED_MS 30000       /* A move that pauses again within this time continues with the next step. */
+#define SHRUNK_PARTS 8         /* A disk has shrunk if it has lost one of these. */
+#define UNEVEN_PARTS 16        /* The disks may seem to hold one of these less than their files. */
+#define DIPPED_PARTS 16        /* A sum has dipped if it has lost one of these. */
+#define LEARNER_STEP_PARTS 200 /* One goes in each review. That is slow enough for leaders that scan once a minute. */
 #define WHOLE_PART 1024
 #define NODE_BYTES_MAX ((uint64_t)1 << 49) /* of one report, so that the sum over all cannot overflow */
 
@@ -224,7 +224,7 @@ static uint64_t learner_floor_ms(const struct groups *g, const struct history_su
     if (sums->yielding_bytes <= recent_bytes / DIPPED_PARTS * (DIPPED_PARTS - 1)) {
         return present_ms;
     }
-    return present_ms / 100 * LEARNER_STEP_PERCENT;
+    return present_ms - present_ms / LEARNER_STEP_PARTS;
 }
 
 /* A learner cannot give arcs to others, and no put needs it. So it counts only if an expiry completes its copy. */
@@ -243,11 +243,13 @@ static void add_learner_demand(const struct groups *g, const struct member *row,
     }
     const uint64_t reported_ms = saturating_sub(HISTORY_MS, report.history.shortened_ms);
     const uint64_t floor_ms = learner_floor_ms(g, &sums);
-    demands->confirmed_ms = MIN(demands->confirmed_ms, MAX(reported_ms, floor_ms));
+    uint64_t time_ms = MAX(reported_ms, floor_ms);
     if (share_bytes > space_bytes) {
         /* It has free space only until it has fetched more chunks, and the steps must not begin again. */
-        demands->confirmed_ms = MIN(demands->confirmed_ms, HISTORY_MS - g->history.shortened_ms);
+        time_ms = MIN(time_ms, HISTORY_MS - g->history.shortened_ms);
     }
+    time_ms = MAX(time_ms, HISTORY_HOUR_MS); /* An accident that rewrites every file fills a learner first. */
+    demands->confirmed_ms = MIN(demands->confirmed_ms, time_ms);
 }
 
 static void add_demand(const struct groups *g, const struct member *row, struct time_demands *demands) {
