@@ -587,7 +587,7 @@ void scenario_undo_small_learner(struct script *s) {
 void scenario_undo_crowded_learner(struct script *s) {
     struct sim_fixture *d = new_with_desktop(s, SERVER_BYTES);
     const struct stored_file file = leave(d, PERSON, "undo/b", SMALL);
-    let_pass(d, DAY_MS);
+    let_pass(d, 29 * DAY_MS);
     sim_disk_fill(fixture_host(d, 4), sim_disk_size_bytes(fixture_host(d, 4)) / 2);
     (void)store(d, PERSON, "undo/a", 18 * MIB);
     fixture_run_for(d, 12 * MINUTE_MS);
@@ -609,6 +609,21 @@ void scenario_undo_learner_order(struct script *s) {
     expect_gone(d, &older, "although the desktop is full");
     expect_kept(d, &newer, "although an older one could make room for the desktop");
     expect_verdict_ok(d, "after the desktop has returned");
+    fixture_end(d);
+}
+
+/* Each expiry frees the desktop's disk for a moment, until it has fetched the next version. */
+void scenario_undo_learner_days(struct script *s) {
+    struct sim_fixture *d = new_with_desktop(s, SERVER_BYTES);
+    sim_host_set_rate(fixture_host(d, 4), 0); /* as let_pass does for the others */
+    fixture_stop(d, 4);
+    for (uint32_t day = 0; day < 8; day++) {
+        (void)store(d, PERSON, "undo/a", 8 * MIB);
+        let_pass(d, DAY_MS);
+    }
+    fixture_start(d, 4);
+    fixture_run_for(d, 14 * MINUTE_MS);
+    expect_verdict_ok(d, "a quarter of an hour after the desktop has returned");
     fixture_end(d);
 }
 

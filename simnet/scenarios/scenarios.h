@@ -327,6 +327,7 @@
     X(undo_small_learner, "undo-small-learner", "old versions would fill a desktop that keeps a copy without a vote")  \
     X(undo_crowded_learner, "undo-crowded-learner", "I10, such a desktop lacks the space for the current files too")   \
     X(undo_learner_order, "undo-learner-order", "such a desktop needs the space of only some old versions")            \
+    X(undo_learner_days, "undo-learner-days", "such a desktop needs the space of many versions, one after another")    \
     X(undo_learner_moved, "undo-learner-moved", "I10, it is too small, files were moved, and the servers restart")     \
     X(undo_learner_behind, "undo-learner-behind", "I10, it is too small, and the leader misses chunks")                \
     X(undo_join, "undo-join", "a node joins whose share fits only without the old versions")                           \
