@@ -657,7 +657,7 @@ int main(int argc, char **argv) {
         run_seed(seed);
     }
     /* Each has a coincidence that about one seed in 10,000 draws. */
-    static const uint64_t rare_seeds[] = {700537, 800454, 701229, 709168, 805998, 903913, 1001829};
+    static const uint64_t rare_seeds[] = {1899, 700537, 800454, 701229, 709168, 805998, 903913, 1001829};
     for (size_t i = 0; argc == 1 && i < COUNT_OF(rare_seeds); i++) {
         run_seed(rare_seeds[i]);
     }
