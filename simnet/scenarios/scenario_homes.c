@@ -15,6 +15,7 @@
 #define SETTLED_MS 120000
 #define MOMENT_MS 600 /* for which a port check of these few nodes is valid */
 #define STALL_MS 4000
+#define LATE_US 1800000
 #define FILE_SIZE 100000
 #define PUT_TRIES 4
 #define ROUNDS 12
@@ -331,6 +332,24 @@ void scenario_homes_check_pending(struct script *s) {
     judge_unchecked_port(s, true, CLIENT_MAY_DRAIN);
     judge_unchecked_port(s, true, CLIENT_MAY_STOP);
     judge_unchecked_port(s, false, CLIENT_MAY_STOP);
+}
+
+/* Only node 3 can tell node 2 that it cannot dial it. Its responses are too slow for a poll, but not for a census. */
+void scenario_homes_late_report(struct script *s) {
+    struct homes h;
+    struct sim_link link;
+    form(&h, s, 3, (const enum home_kind[]){HOME_MAPPED, HOME_MAPPED, HOME_CLOSED});
+    expect_settled(&h, SETTLED_MS, "the joins");
+    sim_link_get(h.d->stage.swarm.sim, 3, 2, &link);
+    for (uint32_t step = 0; step < ROUNDS; step++) {
+        link.delay_us += LATE_US / ROUNDS; /* A sudden delay would make node 3 seem down. */
+        sim_link_set(h.d->stage.swarm.sim, 3, 2, &link);
+        run_for(&h, STALL_MS);
+    }
+    set_open(&h, 2, false);
+    run_for(&h, MOMENT_MS);
+    script_expect(s, !may_stop(&h, 2, 1), "the only open home may stop");
+    fixture_abandon(h.d);
 }
 
 /* Nodes 1 and 2 share a LAN, and call node 3 back. No pair needs a relay. */

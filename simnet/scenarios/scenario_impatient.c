@@ -4,6 +4,7 @@
 
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/service/service.h"
 #include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
@@ -18,8 +19,8 @@
 #define HANG_MS 15000
 #define DRAIN_MS 60000
 #define LARGE_STEPS 4
-#define PLAIN_CLIENTS 600
-#define PLAIN_BYTES_MAX (SERVICE_BODY_BYTES_MAX + 26 * MIB) /* The intake, its spare, and the first read of each. */
+#define WAITING_REQUESTS 700
+#define WAITING_BYTES_MAX (SERVICE_BODY_BYTES_MAX + 26 * MIB) /* with the intake and its spare */
 #define RETRIED_TRANSACTIONS 100
 
 static const uint8_t body[BODY_BYTES];
@@ -153,15 +154,46 @@ static void remove_spaces_and_end(struct sim_fixture *d) {
     fixture_end(d);
 }
 
-/* These clients have one connection for each request, so no credit limits their bodies. */
+static struct raw_request *open_transaction(struct raw_client *c, uint32_t number) {
+    char name[NAME_SIZE];
+    snprintf(name, sizeof(name), "large/%" PRIu32, number % SPACES);
+    return raw_open(c, &(const struct client_message){.kind = CLIENT_TRANSACT, .u.space.name = space_test_text(name)});
+}
+
+static size_t count_unfinished(struct raw_request *const *requests, size_t count) {
+    size_t unfinished = 0;
+    for (size_t i = 0; i < count; i++) {
+        unfinished += !requests[i]->done;
+    }
+    return unfinished;
+}
+
+/* All requests are admitted before the first body arrives, so only the intake can stop the bodies. */
 void scenario_waiting_transactions(struct script *s) {
+    const struct space_step steps[LARGE_STEPS] = {large_step("a"), large_step("b"), large_step("c"), large_step("d")};
     struct sim_fixture *d = form_one_node(s);
+    struct raw_client *clients[SPACES];
+    struct raw_request *requests[WAITING_REQUESTS];
+    struct buf encoded;
+    size_t most_bytes = 0;
+    buf_init(&encoded, FRAME_MAX);
+    space_steps_encode(steps, LARGE_STEPS, &encoded);
+    for (uint8_t i = 0; i < SPACES; i++) {
+        clients[i] = raw_connect(d, 1, i + 1);
+    }
     fixture_hang(d, 1, HANG_MS);
-    send_large_transactions(d, PLAIN_CLIENTS);
-    fixture_run_for(d, HANG_MS / 2);
-    const uint64_t bytes = s->failed ? 0 : node_metrics(swarm_node(&d->stage.swarm, 1)->node)->client_received_bytes;
-    script_require(s, bytes > SERVICE_BODY_BYTES_MAX, "the transactions fill their budget");
-    script_expect(s, bytes <= PLAIN_BYTES_MAX, "the node holds %" PRIu64 " bytes of transactions", bytes);
+    for (uint32_t i = 0; i < WAITING_REQUESTS; i++) {
+        requests[i] = open_transaction(clients[i % SPACES], i);
+    }
+    fixture_run_for(d, ROUND_MS);
+    for (size_t i = 0; i < WAITING_REQUESTS && !s->failed; i++) {
+        raw_write(requests[i], encoded.bytes, encoded.size);
+        raw_end(requests[i]);
+        most_bytes = MAX(most_bytes, count_unfinished(requests, i + 1) * encoded.size);
+    }
+    buf_release(&encoded);
+    script_require(s, most_bytes > SERVICE_BODY_BYTES_MAX / 2, "the transactions wait");
+    script_expect(s, most_bytes <= WAITING_BYTES_MAX, "the node holds %zu bytes of transactions", most_bytes);
     remove_spaces_and_end(d);
 }
 

@@ -12,6 +12,7 @@
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
+#include "simnet/world/prng.h"
 #include "simnet/world/user.h"
 
 #define DEEP (8 * (uint64_t)CHUNK_PLAIN_MAX + 1)
@@ -24,6 +25,7 @@
 #define MOVE_SLOWNESS 2
 #define RACED_STEP_MS 50
 #define ALONE_MS 5000
+#define MISREAD_MS 1000
 #define MOVED (3 * (uint64_t)CHUNK_PLAIN_MAX)
 #define TINY 100
 #define PARTS 5
@@ -306,6 +308,30 @@ void scenario_compose_dies(struct script *s) {
     fixture_end(d);
     free(compose);
     free(a);
+}
+
+/* The small parts are read and stored again. For a moment, every read of their only copies returns other bytes. */
+void scenario_compose_misread(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .replicas = 1, .bits = 1});
+    struct fixture_untracked *compose = fixture_alloc(d, sizeof(*compose)), *a = fixture_alloc(d, sizeof(*a));
+    put_parts(s, d, 1, a);
+    fixture_run_for(d, SETTLED_MS);
+    d->stage.swarm.misreads = true;
+    for (uint32_t node = 1; node <= 2; node++) {
+        sim_disk_misread(fixture_host(d, node), PRNG_MILLION);
+    }
+    begin_compose(d, compose);
+    fixture_run_for(d, MISREAD_MS);
+    script_require(s, !compose->received || compose->result.status != 0, "the composition reads a chunk");
+    for (uint32_t node = 1; node <= 2; node++) {
+        sim_disk_misread(fixture_host(d, node), 0);
+    }
+    fixture_wait_untracked(d, compose);
+    script_expect(s, compose->result.status == 0, "a faulty read fails a composition");
+    script_expect(s, is_there(s, d, "moves/new", 1, a), "a composed file is missing");
+    remove_parts(d, a);
+    remove_new(d, a);
+    fixture_end(d);
 }
 
 /* A node reads the name of a copy's source, and is paused until that file and its chunk are gone. */

@@ -147,6 +147,7 @@
     X(homes_router_restarts, "homes-router-restarts", "routers that restart in turn are not blamed for their MTU")     \
     X(homes_port_closes, "homes-port-closes", "I22, a port closes while its sessions stay open")                       \
     X(homes_check_pending, "homes-check-pending", "I22, a port without a result of its check is no relay")             \
+    X(homes_late_report, "homes-late-report", "I22, ok-to-stop needs the report of every running member")              \
     X(homes_relay_lost, "homes-relay-lost", "I12, another home takes over from the only open one")                     \
     X(homes_one_lan, "homes-one-lan", "I22, two closed nodes that dial each other need no relay")                      \
     X(homes_move_in, "homes-move-in", "I12, nodes with outer addresses move to one LAN")                               \
@@ -306,6 +307,7 @@
     X(copy_raced, "copy-raced", "a copy races with the removal of its source")                                         \
     X(compose_dies, "compose-dies", "the node that composes a file crashes at any moment")                             \
     X(compose_alone, "compose-alone", "the node that composes a file is isolated for a while")                         \
+    X(compose_misread, "compose-misread", "I18, a composition outlasts faulty reads of its sources")                   \
     X(old_versions_expire, "old-versions-expire", "old versions expire although their leader crashes")                 \
     X(old_versions_restored, "old-versions-restored",                                                                  \
       "I7, a file replaced before its references are confirmed, and restored")                                         \

@@ -466,6 +466,27 @@ refused 1 'give the rules its new name' "a rename uncovers many paths" shoal 1 s
 echo '/Papers/*.o' >b/.shoal-sync/ignore
 syncs "that remedy helps too" 0 '.stored == 0' b
 
+begin withdrawn
+cp corrected b/.shoalignore
+echo '# unrelated' >>a/.shoalignore
+must sync --two-way a "$folder"
+mkdir b/Docs
+echo '/Docs/*.o' >b/.shoal-sync/ignore
+for number in $(seq 300); do echo b >"b/Docs/$number.o"; done
+echo b >b/diary.iso
+must sync --two-way b "$folder"
+rm b/.shoalignore.conflict-*
+echo '*.iso' >>a/.shoalignore
+must sync --two-way a "$folder"
+mv b/Docs b/Papers
+stops b 'give the rules its new name'
+mv b/Papers b/Docs
+cp b/.shoalignore a/.shoalignore
+must sync --two-way a "$folder"
+must sync --two-way b "$folder"
+is_private
+ok "a stored rule that is withdrawn before it arrives uncovers nothing"
+
 begin undecoded
 must put appended "$folder.shoalignore"
 must sync --two-way c "$folder"
